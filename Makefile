@@ -20,7 +20,7 @@ endif
 # The flags of a release. Builds, tests and linters share them, so that each package is compiled once and the tests cover
 # the shipped code. They are exported because some tests build programs. internal/version/flags.go explains them.
 RELEASE_FLAGS = -trimpath -ldflags=-s -tags=grpcnotrace,nethttpomithttp2
-build install linux check docs api test cluster-tests manual-tests seeded-tests checker-mutants crash-tests liars agreement \
+build install linux check docs test cluster-tests manual-tests seeded-tests checker-mutants crash-tests liars agreement \
   sweep-whole refresh-mutants kubernetes-tests workflow-tests: export GOFLAGS := $(strip $(GOFLAGS) $(RELEASE_FLAGS))
 # The tag browser adds the tests that drive Chromium, whose library make test does not need to compile.
 browser-tests lint: export GOFLAGS := $(strip $(GOFLAGS) $(RELEASE_FLAGS),browser)

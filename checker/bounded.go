@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"coup/checker/record"
+	"coup/checker/register"
 	"coup/internal/format"
 )
 
@@ -19,13 +20,13 @@ const (
 // unchanged.
 func (r Report) Bounded() Report {
 	if more := len(r.Reasons) - maxEntries; more > 1 {
-		r.Reasons = append(slices.Clip(r.Reasons[:maxEntries]), Reason{Verdict: r.Reasons[maxEntries].Verdict,
+		r.Reasons = append(slices.Clip(r.Reasons[:maxEntries]), record.Reason{Verdict: r.Reasons[maxEntries].Verdict,
 			Checker: r.Reasons[maxEntries].Checker, Text: fmt.Sprintf("And %d more.", more), More: more,
-			Anomaly: &Anomaly{Kind: record.AnomalyMore, Count: more}, Omitted: r.Reasons[maxEntries:]})
+			Anomaly: &record.Anomaly{Kind: record.AnomalyMore, Count: more}, Omitted: r.Reasons[maxEntries:]})
 	}
 	if keys := r.Linearizability.Suspect; len(keys) > maxEntries {
 		keys = slices.Clone(keys)
-		slices.SortStableFunc(keys, func(a, b KeyResult) int { return len(b.Explanation) - len(a.Explanation) })
+		slices.SortStableFunc(keys, func(a, b register.KeyResult) int { return len(b.Explanation) - len(a.Explanation) })
 		r.Linearizability.Suspect = keys[:maxEntries]
 	}
 	r.Stats.Failures = r.Stats.Failures[:min(len(r.Stats.Failures), maxEntries)]

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -23,11 +24,11 @@ func TestAVerdictIsBounded(t *testing.T) {
 		ops = append(ops, op)
 	}
 	for _, report := range []Report{CheckHistory(t.Context(), ops, nil, Options{SkipCrossCheck: true}),
-		Judge(t.Context(), Evidence{Ops: ops, Problems: []string{long}}, Options{SkipCrossCheck: true})} {
+		Judge(t.Context(), record.Evidence{Ops: ops, Problems: []string{long}}, Options{SkipCrossCheck: true})} {
 		text, err := json.Marshal(report)
 		require.NoError(t, err)
 		require.Less(t, len(text), 300_000)
-		require.Equal(t, Violation, report.Verdict)
+		require.Equal(t, record.Violation, report.Verdict)
 		require.Contains(t, report.Reasons[0].Text, "(1048576 bytes) from n1 at 0.002 s, although no client ever wrote")
 	}
 }

@@ -7,8 +7,10 @@ import (
 
 	"coup/checker/internal/consistency"
 	"coup/checker/model"
+	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/checker/register"
+	"coup/checker/stats"
 	"coup/history"
 )
 
@@ -16,53 +18,53 @@ import (
 // The remaining keys are then unknown, and the verdict is at best Inconclusive.
 //
 // Porcupine searches for the linearizations, in [register.Specification.Search].
-func Check(ctx context.Context, evidence Evidence, options Options) Report {
+func Check(ctx context.Context, evidence record.Evidence, options Options) Report {
 	findings := find(ctx, evidence, options)
 	findings.Canary = Canary()
 	return Conclude(evidence, findings, options)
 }
 
 // Judge is like [Check], but skips the self-test. Use it to check many runs, and call [Canary] once yourself.
-func Judge(ctx context.Context, evidence Evidence, options Options) Report {
+func Judge(ctx context.Context, evidence record.Evidence, options Options) Report {
 	return Conclude(evidence, find(ctx, evidence, options), options)
 }
 
 // Findings holds the individual results of the checkers, which [Conclude] combines.
 type Findings struct {
 	Canary          error // a failed self-test, which means that the checkers cannot be trusted
-	Linearizability LinearizabilityResult
-	Objects         *Finding // for objects other than registers; nil if the run has none
-	Leaders         Finding
-	Votes           Finding
-	Indexes         *Finding // nil if the nodes do not report comparable indexes
-	Revisions       Finding
-	States          Finding
-	LeaseReads      LeaseReads
-	Availability    Finding
-	Coverage        Coverage
-	Stats           Stats
+	Linearizability register.LinearizabilityResult
+	Objects         *record.Finding // for objects other than registers; nil if the run has none
+	Leaders         record.Finding
+	Votes           record.Finding
+	Indexes         *record.Finding // nil if the nodes do not report comparable indexes
+	Revisions       record.Finding
+	States          record.Finding
+	LeaseReads      register.LeaseReads
+	Availability    record.Finding
+	Coverage        progress.Coverage
+	Stats           stats.Stats
 
 	consistency *consistency.Result // replaces Linearizability and Objects if the guarantee is weaker; else nil
 }
 
 // find runs each checker on the evidence.
-func find(ctx context.Context, evidence Evidence, options Options) Findings {
+func find(ctx context.Context, evidence record.Evidence, options Options) Findings {
 	evidence = record.WithKeyCache(evidence)
 	j := checkState{evidence: evidence, options: options}
 	j.strict, j.excused = register.ExcuseLeaseReads(evidence, options.forRegister())
 	j.registers = j.strict
 	if options.guarantee().Weak() {
 		j.registers = record.WithOps(j.strict, nil)
-	} else if name := cmp.Or(options.Model, Register); name != Register {
+	} else if name := cmp.Or(options.Model, model.Register); name != model.Register {
 		j.kinds = model.ByModel(j.strict.Ops, name)
-		j.registers = record.WithOps(j.strict, j.kinds[Register])
+		j.registers = record.WithOps(j.strict, j.kinds[model.Register])
 	}
 	for _, c := range checkers {
 		if c.check != nil {
 			c.check(ctx, &j)
 		}
 	}
-	j.findings.Stats = Summarize(evidence)
+	j.findings.Stats = stats.Summarise(evidence)
 	if options.reportsRaftState() {
 		missingReports(&j.findings, evidence, options)
 	}
@@ -71,7 +73,7 @@ func find(ctx context.Context, evidence Evidence, options Options) Findings {
 
 // missingReports adds an unknown result wherever the record lacks data that the nodes always report, so that a check
 // that had no data cannot contribute to a pass.
-func missingReports(findings *Findings, evidence Evidence, options Options) {
+func missingReports(findings *Findings, evidence record.Evidence, options Options) {
 	changes, bare := 0, 0
 	for _, op := range evidence.Ops {
 		if op.Outcome == history.OK && (op.F == history.Write || op.F == history.CAS) {

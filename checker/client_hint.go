@@ -10,6 +10,7 @@ import (
 
 	"coup/checker/internal/consistency"
 	"coup/checker/internal/hist"
+	"coup/checker/model"
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/checker/guarantee"
@@ -73,7 +74,7 @@ func mayShowRepetition(read history.Op, ops []history.Op) bool {
 			return op.F.Changes() && op.Invoke > t && op.Return < read.Invoke
 		})
 	}
-	seen := Never
+	seen := record.Never
 	for _, op := range ops {
 		if op.F == history.Read && op.Out == read.Out {
 			seen = min(seen, op.Return)
@@ -85,22 +86,23 @@ func mayShowRepetition(read history.Op, ops []history.Op) bool {
 // hintAtSetup gives a hint to the violations that appeared before the first fault, because their usual cause is a bug
 // in a user's own client, or nodes that do not know each other. They remain violations: real systems also serve stale
 // reads and lose updates without any fault.
-func (r *Report) hintAtSetup(evidence Evidence, options Options) {
+func (r *Report) hintAtSetup(evidence record.Evidence, options Options) {
 	r.hintAtRefusals(options)
 	if options.Troubled || options.Continued {
 		return
 	}
-	firstFault := Never
+	firstFault := record.Never
 	for _, f := range evidence.Faults {
-		if f.Attempt != Skipped {
+		if f.Attempt != record.Skipped {
 			firstFault = min(firstFault, f.Begun)
 		}
 	}
-	var early []*Reason
-	onRegisters := Never // the time of the first violation of linearizability
+	var early []*record.Reason
+	onRegisters := record.Never // the time of the first violation of linearizability
 	for i := range r.Reasons {
 		reason := &r.Reasons[i]
-		if reason.Verdict != Violation || reason.At <= 0 || reason.At >= firstFault || reason.Checker == NameProcesses ||
+		if reason.Verdict != record.Violation || reason.At <= 0 || reason.At >= firstFault ||
+			reason.Checker == NameProcesses ||
 			reason.Checker == NameCrashPoints {
 			continue
 		}
@@ -109,7 +111,7 @@ func (r *Report) hintAtSetup(evidence Evidence, options Options) {
 		}
 	}
 	var ops []history.Op
-	if onRegisters != Never {
+	if onRegisters != record.Never {
 		ops = slices.DeleteFunc(slices.Clone(evidence.Ops), func(op history.Op) bool { return op.Invoke >= firstFault })
 	}
 	advice := setupAdvice(ops, onRegisters, options)
@@ -174,7 +176,7 @@ func servingNodes(ops []history.Op) int {
 		node  string
 		reads bool
 	}
-	firstSuccess := Never
+	firstSuccess := record.Never
 	for _, op := range ops {
 		if op.Outcome == history.OK {
 			firstSuccess = min(firstSuccess, op.Invoke)
@@ -214,7 +216,7 @@ func onlyReadsAreStale(ops []history.Op, violation time.Duration, options Option
 		}
 		in.Registers = append(in.Registers, op)
 	}
-	result := consistency.Check(context.Background(), in, guarantee.For("stale-reads", Register))
+	result := consistency.Check(context.Background(), in, guarantee.For("stale-reads", model.Register))
 	return !result.Skipped && len(result.Told)+len(result.Unknown) == 0
 }
 
@@ -271,7 +273,7 @@ func readSymptom(ops []history.Op, violation time.Duration) string {
 	for _, op := range ops {
 		if w, ok := storedBy(op); ok {
 			possible[w] = possible[w] || op.Outcome != history.Fail
-			firstWrite[op.Key] = min(op.Invoke, cmp.Or(firstWrite[op.Key], Never))
+			firstWrite[op.Key] = min(op.Invoke, cmp.Or(firstWrite[op.Key], record.Never))
 		}
 	}
 	var reads, found, written int
@@ -307,7 +309,7 @@ func readSymptom(ops []history.Op, violation time.Duration) string {
 			wrong.Out)
 	case written == 0 && found > 1:
 		return "returns the stored value with its type unchanged: no read returned a value that had been written"
-	case wrong.Return < cmp.Or(firstWrite[wrong.Key], Never):
+	case wrong.Return < cmp.Or(firstWrite[wrong.Key], record.Never):
 		return "returns null for a missing key: a read returned a value before anything was written to its key"
 	}
 	return "uses the requested key and returns values unchanged: a read returned a value that was never written to its key"

@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/internal/checkertest"
+	"coup/checker/model"
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -71,7 +73,7 @@ func TestSetupHint(t *testing.T) {
 				e.Ops = append(e.Ops, on(op, "odd"))
 			}
 			report := Check(t.Context(), e, c.options)
-			require.Equal(t, Violation, report.Verdict)
+			require.Equal(t, record.Violation, report.Verdict)
 			require.Regexp(t, c.hint, report.Reasons[0].Hint)
 		})
 	}
@@ -153,7 +155,7 @@ func TestEveryModelQuotesTheErrorOfAFailedWrite(t *testing.T) {
 	}{
 		"weak register": {Options{Consistency: "stale-reads"}, history.Write, history.Read, one, one},
 		"set":           {Options{Model: "set"}, history.Add, history.Read, one, history.ListOf(one)},
-		"transaction": {Options{Model: Transactions}, history.Txn, history.Txn,
+		"transaction": {Options{Model: model.Transactions}, history.Txn, history.Txn,
 			step("append", one), step("r", history.ListOf(one))},
 	} {
 		ops := []history.Op{checkertest.Operation(0, 1, 2, c.write, c.in, nil, history.Fail),
@@ -161,6 +163,6 @@ func TestEveryModelQuotesTheErrorOfAFailedWrite(t *testing.T) {
 		if ops[0].Error = "timed out"; c.read == history.Txn {
 			ops[1].In = step("r", nil)
 		}
-		require.Contains(t, Check(t.Context(), Evidence{Ops: ops}, c.options).Reasons[0].Hint, `"timed out"`, name)
+		require.Contains(t, Check(t.Context(), record.Evidence{Ops: ops}, c.options).Reasons[0].Hint, `"timed out"`, name)
 	}
 }

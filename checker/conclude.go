@@ -36,7 +36,7 @@ const longestSummary = 120
 //   - Inconclusive: the search for a key exceeded its budget, there is a coverage gap, too few operations succeeded
 //     before the first fault, or the run ended early.
 //   - Pass otherwise.
-func Conclude(evidence Evidence, findings Findings, options Options) Report {
+func Conclude(evidence record.Evidence, findings Findings, options Options) Report {
 	missed := progress.MissedDeadlines(evidence, options.forProgress())
 	for i := range missed {
 		missed[i].Checker = NameRun
@@ -47,10 +47,10 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 		Faults:          countFaults(evidence, options.forProgress()),
 		Coverage:        findings.Coverage,
 		Stats:           findings.Stats,
-		Impact:          Impacts(evidence),
-		Reasons:         []Reason{},
+		Impact:          stats.Impacts(evidence),
+		Reasons:         []record.Reason{},
 	}
-	report.Recovery = Recoveries(report.Impact)
+	report.Recovery = stats.Recoveries(report.Impact)
 	report.Failovers = stats.Failovers(evidence, options.Model)
 	report.Scope = report.runScope(evidence, options)
 	run := checkState{evidence: evidence, findings: findings, options: options, report: &report}
@@ -58,7 +58,7 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 		if c.applies == nil || c.applies(run) {
 			summary, reasons := c.conclude(run)
 			if slices.ContainsFunc(evidence.Findings, isSetupError) { // what never served cannot have stopped serving
-				reasons = slices.DeleteFunc(reasons, func(r Reason) bool { return r.Verdict == Unavailable })
+				reasons = slices.DeleteFunc(reasons, func(r record.Reason) bool { return r.Verdict == record.Unavailable })
 			}
 			report.conclude(c.name, summary, doubtLockOutages(evidence, reasons))
 			if c.finding != nil {
@@ -73,18 +73,18 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 		}
 	}
 	for i, r := range evidence.Findings {
-		same := func(other Reason) bool { return other.Checker == r.Checker }
+		same := func(other record.Reason) bool { return other.Checker == r.Checker }
 		if slices.IndexFunc(evidence.Findings, same) < i {
 			continue // already reported with this checker's first finding
 		}
-		found := slices.DeleteFunc(slices.Clone(evidence.Findings), func(r Reason) bool { return !same(r) })
+		found := slices.DeleteFunc(slices.Clone(evidence.Findings), func(r record.Reason) bool { return !same(r) })
 		// A finding with the verdict Pass is only a remark, and does not become a reason.
 		var remarks []string
-		problems := slices.DeleteFunc(found, func(r Reason) bool {
-			if r.Verdict == Pass {
+		problems := slices.DeleteFunc(found, func(r record.Reason) bool {
+			if r.Verdict == record.Pass {
 				remarks = append(remarks, r.Text)
 			}
-			return r.Verdict == Pass
+			return r.Verdict == record.Pass
 		})
 		if len(problems) > 0 {
 			remarks = slices.Insert(remarks, 0, format.Shorten(format.FirstSentence(problems[0].Text), longestSummary))
@@ -101,8 +101,9 @@ func Conclude(evidence Evidence, findings Findings, options Options) Report {
 }
 
 // addLostWrites adds a summary of the lost elements after the first violation that the object checker found.
-func (r *Report) addLostWrites(evidence Evidence) {
-	first := slices.IndexFunc(r.Reasons, func(r Reason) bool { return r.Checker == NameObjects && r.Verdict == Violation })
+func (r *Report) addLostWrites(evidence record.Evidence) {
+	first := slices.IndexFunc(r.Reasons,
+		func(r record.Reason) bool { return r.Checker == NameObjects && r.Verdict == record.Violation })
 	if first < 0 {
 		return
 	}
@@ -113,7 +114,7 @@ func (r *Report) addLostWrites(evidence Evidence) {
 }
 
 // conclude adds one checker's result to the report.
-func (r *Report) conclude(name, summary string, reasons []Reason) {
+func (r *Report) conclude(name, summary string, reasons []record.Reason) {
 	result := Result{Name: name, Verdict: record.Decide(reasons), Summary: summary}
 	for _, reason := range reasons {
 		reason.Checker = name
@@ -124,23 +125,23 @@ func (r *Report) conclude(name, summary string, reasons []Reason) {
 
 // decide sorts the reasons by severity, and sets the verdict from the most severe.
 func (r *Report) decide() {
-	slices.SortStableFunc(r.Reasons, func(a, b Reason) int { return Compare(a.Verdict, b.Verdict) })
+	slices.SortStableFunc(r.Reasons, func(a, b record.Reason) int { return record.Compare(a.Verdict, b.Verdict) })
 	r.Verdict = record.Decide(r.Reasons)
 }
 
 // endedEarly reports whether a run has not reached its final reads, for a reason that itself prevents a pass. Such a
 // run had no chance to meet the coverage requirements, so its coverage gaps would only restate that reason.
-func endedEarly(e Evidence) bool {
-	failed := slices.ContainsFunc(e.Findings, func(r Reason) bool { return r.Verdict != Pass }) ||
-		slices.ContainsFunc(e.Faults, func(f Fault) bool { return f.Healing == NotHealed })
+func endedEarly(e record.Evidence) bool {
+	failed := slices.ContainsFunc(e.Findings, func(r record.Reason) bool { return r.Verdict != record.Pass }) ||
+		slices.ContainsFunc(e.Faults, func(f record.Fault) bool { return f.Healing == record.NotHealed })
 	return e.Timeline.Final == 0 &&
 		(failed || len(e.Problems) > 0 || e.UnderWay || e.Timeline.Load == 0 || e.Timeline.End == 0)
 }
 
-func concludeCoverage(run checkState) (summary string, reasons []Reason) {
+func concludeCoverage(run checkState) (summary string, reasons []record.Reason) {
 	evidence, coverage := run.evidence, run.findings.Coverage
 	inconclusive := func(format string, arguments ...any) {
-		reasons = append(reasons, Reason{Verdict: Inconclusive, Text: fmt.Sprintf(format, arguments...)})
+		reasons = append(reasons, record.Reason{Verdict: record.Inconclusive, Text: fmt.Sprintf(format, arguments...)})
 	}
 	switch timeline := evidence.Timeline; {
 	case timeline.Load == 0:
@@ -152,7 +153,7 @@ func concludeCoverage(run checkState) (summary string, reasons []Reason) {
 			hist.Time(hist.LastEvent(evidence.Ops)))
 	case timeline.Final == 0 && !endedEarly(evidence):
 		inconclusive("The run has no final reads, and records no reason for that.")
-	case !slices.ContainsFunc(evidence.Observations, func(o Observation) bool { return o.Error == "" }):
+	case !slices.ContainsFunc(evidence.Observations, func(o record.Observation) bool { return o.Error == "" }):
 		inconclusive("No node reported its status, so only the client history was checked.")
 	}
 	for _, damage := range evidence.Damage {
@@ -184,10 +185,10 @@ func concludeCoverage(run checkState) (summary string, reasons []Reason) {
 		return slices.Contains(unproven, hole) || slices.Contains(ineffective, hole)
 	})
 	reasons = slices.Concat(reasons, record.Doubted(doubt.Unproven, unproven),
-		markGaps(record.GapCoverage, record.Reasons(Inconclusive, holes)), record.Doubted(doubt.NoEffect, ineffective))
+		markGaps(record.GapCoverage, record.Reasons(record.Inconclusive, holes)), record.Doubted(doubt.NoEffect, ineffective))
 	// These are not among the Holes, because other windows of a soak cannot make up for them.
 	reasons = append(reasons, record.Doubted(doubt.HealedEarly, progress.UnprovenRecoveries(evidence, required))...)
-	reasons = append(reasons, record.Reasons(Inconclusive, progress.BypassedPartitions(evidence, required))...)
+	reasons = append(reasons, record.Reasons(record.Inconclusive, progress.BypassedPartitions(evidence, required))...)
 	installed, types := 0, 0
 	for _, row := range coverage.Rows {
 		installed, types = installed+row.Windows, types+min(row.Windows, 1)
@@ -202,17 +203,17 @@ func concludeCoverage(run checkState) (summary string, reasons []Reason) {
 }
 
 // markGaps sets Reason.Gap in all reasons, and returns them.
-func markGaps(gap string, reasons []Reason) []Reason {
+func markGaps(gap string, reasons []record.Reason) []record.Reason {
 	for i := range reasons {
 		reasons[i].Gap = gap
 	}
 	return reasons
 }
 
-func concludeHarness(run checkState) (summary string, reasons []Reason) {
+func concludeHarness(run checkState) (summary string, reasons []record.Reason) {
 	evidence, findings := run.evidence, run.findings
 	broken := func(format string, arguments ...any) {
-		reasons = append(reasons, Reason{Verdict: Harness, Text: fmt.Sprintf(format, arguments...)})
+		reasons = append(reasons, record.Reason{Verdict: record.Harness, Text: fmt.Sprintf(format, arguments...)})
 	}
 	if findings.Canary != nil {
 		broken("The checkers failed on a history whose verdict is known: %v.", findings.Canary)
@@ -221,31 +222,32 @@ func concludeHarness(run checkState) (summary string, reasons []Reason) {
 		broken("%s", problem)
 	}
 	// A run that stops at a violation, or a simulation that stops at a broken invariant, does not heal its faults.
-	proven := slices.ContainsFunc(evidence.Findings, func(r Reason) bool { return r.Verdict == Violation || r.Rule != "" })
+	proven := slices.ContainsFunc(evidence.Findings,
+		func(r record.Reason) bool { return r.Verdict == record.Violation || r.Rule != "" })
 	// Likewise, coup cannot heal a fault whose node fails to start.
-	dead := slices.ContainsFunc(evidence.Findings, func(r Reason) bool {
-		return r.Checker == NameProcesses && r.Verdict != Pass
+	dead := slices.ContainsFunc(evidence.Findings, func(r record.Reason) bool {
+		return r.Checker == NameProcesses && r.Verdict != record.Pass
 	})
 	for _, f := range evidence.Faults {
 		_, unfinished := unfinishedChange(evidence, f, run.options)
-		switch excuse := record.StallExcuse(evidence, Span{From: f.To, To: f.To + healTimeout}); {
+		switch excuse := record.StallExcuse(evidence, record.Span{From: f.To, To: f.To + healTimeout}); {
 		case f.Abandoned && evidence.Timeline.Interrupted:
-		case f.Healing == NotHealed && dead && (f.Class == "process" || len(f.Down) > 0):
+		case f.Healing == record.NotHealed && dead && (f.Class == "process" || len(f.Down) > 0):
 		case unfinished, progress.BlockedByOutage(evidence, f, run.options.forProgress()): // another checker reports it
 			if i := slices.IndexFunc(run.report.Faults, func(c FaultCount) bool { return c.Fault == f.Name }); i >= 0 {
-				run.report.Faults[i].Verdict = Inconclusive
+				run.report.Faults[i].Verdict = record.Inconclusive
 			}
-		case f.Healing == NotHealed && excuse != "":
-			reasons = append(reasons, Reason{Verdict: Inconclusive, Doubt: doubt.Stalled, Text: fmt.Sprintf(
+		case f.Healing == record.NotHealed && excuse != "":
+			reasons = append(reasons, record.Reason{Verdict: record.Inconclusive, Doubt: doubt.Stalled, Text: fmt.Sprintf(
 				"%s, injected at %s, did not heal: %s. However, %s", faultname.Printed(f.Name), hist.Time(f.Begun), f.Reason, excuse)})
-		case f.Healing == NotHealed:
+		case f.Healing == record.NotHealed:
 			broken("%s, injected at %s, did not heal: %s.", faultname.Printed(f.Name), hist.Time(f.Begun), f.Reason)
-		case f.Healing == Unhealed && f.Attempt != Skipped && evidence.Complete() && !proven:
+		case f.Healing == record.Unhealed && f.Attempt != record.Skipped && evidence.Complete() && !proven:
 			broken("%s, injected at %s, was never healed.", faultname.Printed(f.Name), hist.Time(f.Begun))
 		}
 	}
 	if !run.options.Troubled { // a background fault may have restarted or resumed the node
-		reasons = append(reasons, record.Reasons(Harness, progress.HaltedNodeResponses(evidence))...)
+		reasons = append(reasons, record.Reasons(record.Harness, progress.HaltedNodeResponses(evidence))...)
 	}
 	for _, key := range findings.Linearizability.Suspect {
 		if key.Contested {
@@ -260,7 +262,7 @@ func concludeHarness(run checkState) (summary string, reasons []Reason) {
 	return summary, reasons
 }
 
-func phaseOf(t Timeline) string {
+func phaseOf(t record.Timeline) string {
 	switch {
 	case t.Final > 0:
 		return "during the final reads"
@@ -271,54 +273,54 @@ func phaseOf(t Timeline) string {
 }
 
 // breaches returns a reason for each fault that observed forbidden behavior in a node.
-func breaches(faults []Fault) (broken []Reason) {
+func breaches(faults []record.Fault) (broken []record.Reason) {
 	for _, f := range faults {
 		if f.Breach != "" {
-			broken = append(broken, Anomaly{Kind: record.AnomalyBreach, Since: f.Begun, Message: f.Breach}.
-				Reason(Violation, "During %s, injected at %s: %s.", faultname.Printed(f.Name), hist.Time(f.Begun), f.Breach))
+			broken = append(broken, record.Anomaly{Kind: record.AnomalyBreach, Since: f.Begun, Message: f.Breach}.
+				Reason(record.Violation, "During %s, injected at %s: %s.", faultname.Printed(f.Name), hist.Time(f.Begun), f.Breach))
 		}
 	}
 	return broken
 }
 
 // countFaults summarizes the injection attempts of each fault type.
-func countFaults(evidence Evidence, options progress.Options) []FaultCount {
+func countFaults(evidence record.Evidence, options progress.Options) []FaultCount {
 	evidence = progress.WithUntestedFaults(evidence, options)
 	counts := []FaultCount{}
 	for _, plan := range evidence.Plan {
-		count := FaultCount{Fault: plan.Fault, KeepsQuorum: plan.KeepsQuorum, Planned: plan.Count, Verdict: Pass}
+		count := FaultCount{Fault: plan.Fault, KeepsQuorum: plan.KeepsQuorum, Planned: plan.Count, Verdict: record.Pass}
 		for _, f := range evidence.Faults {
 			if f.Name == plan.Fault {
 				count.add(f, evidence.Complete())
 			}
 		}
 		if count.Installed == 0 && !plan.Optional || progress.HasUnprovenAttempt(plan, evidence, options) {
-			count.Verdict = Worst(count.Verdict, Inconclusive)
+			count.Verdict = record.Worst(count.Verdict, record.Inconclusive)
 		}
 		counts = append(counts, count)
 	}
 	return counts
 }
 
-func (c *FaultCount) add(f Fault, finished bool) {
+func (c *FaultCount) add(f record.Fault, finished bool) {
 	switch {
 	case f.Missed != "":
 		c.Missed++
 		c.Reasons = append(c.Reasons, fmt.Sprintf("%s: it %s", hist.Time(f.Begun), f.Missed))
-	case f.Attempt == Installed:
+	case f.Attempt == record.Installed:
 		c.Installed++
-	case f.Attempt == Skipped:
+	case f.Attempt == record.Skipped:
 		c.Skipped++
 	default:
 		c.Indeterminate++
 	}
 	switch {
-	case f.Healing == Healed:
+	case f.Healing == record.Healed:
 		c.Healed++
-	case f.Attempt == Skipped, f.Abandoned:
-	case f.Healing == NotHealed || finished:
+	case f.Attempt == record.Skipped, f.Abandoned:
+	case f.Healing == record.NotHealed || finished:
 		c.NotHealed++
-		c.Verdict = Harness
+		c.Verdict = record.Harness
 	}
 	if f.Did != "" {
 		c.Title = record.UnknownRole(f.Did, "a node")

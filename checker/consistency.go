@@ -11,6 +11,8 @@ import (
 
 	"coup/checker/internal/consistency"
 	"coup/checker/internal/hist"
+	"coup/checker/model"
+	"coup/checker/raftstate"
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/checker/doubt"
@@ -28,18 +30,18 @@ var consistencyRow = row{
 	name:    NameConsistency,
 	check:   checkConsistency,
 	applies: func(j checkState) bool { return j.findings.consistency != nil },
-	conclude: func(j checkState) (string, []Reason) {
+	conclude: func(j checkState) (string, []record.Reason) {
 		j.report.Scope.Consistency = &j.findings.consistency.Measured
 		return record.Conclude(j.findings.consistency.Finding)
 	},
-	finding: func(j checkState) *Finding { return &j.findings.consistency.Finding },
+	finding: func(j checkState) *record.Finding { return &j.findings.consistency.Finding },
 }
 
 // guarantee returns what the objects of o.Model guarantee.
 func (o Options) guarantee() guarantee.Guarantee { return guarantee.For(o.Consistency, o.Model) }
 
 // LossWindows returns the periods of a run in which Options.Consistency allows writes to be lost.
-func LossWindows(evidence Evidence, options Options) (spans []Span) {
+func LossWindows(evidence record.Evidence, options Options) (spans []record.Span) {
 	for _, w := range consistency.Windows(evidence, options.guarantee(), options.Failover) {
 		spans = append(spans, w.Span)
 	}
@@ -48,11 +50,11 @@ func LossWindows(evidence Evidence, options Options) (spans []Span) {
 
 // SyncDelays returns the periods of a run in which a node may have been unable to sync. They do not count toward the
 // bound of a power loss. To check a part of the run with Options.LossWindows, pass them as Evidence.Stalls.
-func SyncDelays(evidence Evidence) []Span { return consistency.SyncDelays(evidence) }
+func SyncDelays(evidence record.Evidence) []record.Span { return consistency.SyncDelays(evidence) }
 
 // AnnotateWrites adds to what a run has left behind the times of its writes, if Options.Consistency allows the next run
-// to find some of them lost. clock is as for [LeftBehind].
-func AnnotateWrites(left []*Stored, evidence Evidence, options Options, clock time.Duration) {
+// to find some of them lost. clock is as for [model.LeftBehind].
+func AnnotateWrites(left []*record.Stored, evidence record.Evidence, options Options, clock time.Duration) {
 	if g := options.guarantee(); g.AllowsLoss() {
 		consistency.Annotate(left, evidence, consistency.Windows(evidence, g, options.Failover), clock)
 	}
@@ -119,7 +121,7 @@ func endsDivided(ops []history.Op, in consistency.Input) bool {
 }
 
 // withoutFinalRead returns the nodes through which no final read succeeded.
-func withoutFinalRead(e Evidence) []string {
+func withoutFinalRead(e record.Evidence) []string {
 	nodes := map[string]bool{}
 	for _, o := range e.Observations {
 		nodes[o.Node] = true
@@ -140,14 +142,14 @@ const historyCatchUp = 5 * time.Second
 // are not among them if another model, such as that of watches, shares them.
 func weakModels(kinds map[string][]history.Op, options Options) map[string][]history.Op {
 	weak := map[string][]history.Op{}
-	for _, name := range []string{Register, setModel} {
+	for _, name := range []string{model.Register, setModel} {
 		if len(kinds[name]) > 0 && options.guarantee().Weak() {
 			weak[name] = kinds[name]
 		}
 	}
 	for name := range kinds {
-		if properties := PropertiesOf(name); properties.Observer != "" || properties.Versioned {
-			delete(weak, Register)
+		if properties := model.PropertiesOf(name); properties.Observer != "" || properties.Versioned {
+			delete(weak, model.Register)
 		}
 	}
 	return weak
@@ -231,9 +233,9 @@ func during(windows []consistency.Window, from, to time.Duration) bool {
 
 // weakRevisions checks the revisions that must follow real time under a weaker guarantee. A loss may take revisions
 // back, so each period between two windows is checked by itself.
-func weakRevisions(ops []history.Op, g guarantee.Guarantee, in consistency.Input) Finding {
+func weakRevisions(ops []history.Op, g guarantee.Guarantee, in consistency.Input) record.Finding {
 	periods := make([][]history.Op, len(in.Windows)+1)
-	var all Finding
+	var all record.Finding
 	checked, exempt := 0, 0
 	for _, op := range ops {
 		stale := g.StaleReads.Allowed && (op.F == history.Read || op.Outcome == history.Fail)
@@ -250,7 +252,7 @@ func weakRevisions(ops []history.Op, g guarantee.Guarantee, in consistency.Input
 		}
 	}
 	for _, period := range periods {
-		found := Revisions(period)
+		found := raftstate.Revisions(period)
 		for i, text := range found.Broken {
 			all.Add(found.Anomalies[i], "%s", text)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -28,29 +29,29 @@ func TestDeclaredGuaranteesOfHistories(t *testing.T) {
 	type ops = []history.Op
 	stale := Options{Consistency: "stale-reads"}
 	initial := Options{Consistency: "stale-reads=1s", Initial: history.Int(0)}
-	lossy := Options{Consistency: "failover-loss", LossWindows: []Span{{From: 10 * time.Second, To: 20 * time.Second}}}
+	lossy := Options{Consistency: "failover-loss", LossWindows: []record.Span{{From: 10 * time.Second, To: 20 * time.Second}}}
 	for name, c := range map[string]struct {
 		options Options
 		ops     ops
-		want    Verdict
+		want    record.Verdict
 	}{
-		"initial value":         {initial, ops{read(1, "a", 0, 0), write(2, "a", 1, 0), read(20, "a", 1, 0)}, Pass},
-		"initial value is lost": {initial, ops{read(20, "a", -1, 0)}, Violation},
+		"initial value":         {initial, ops{read(1, "a", 0, 0), write(2, "a", 1, 0), read(20, "a", 1, 0)}, record.Pass},
+		"initial value is lost": {initial, ops{read(20, "a", -1, 0)}, record.Violation},
 		"stale key without a final read": {stale,
-			ops{write(1, "a", 1, 0), write(2, "b", 1, 0), read(3, "b", -1, 0), read(20, "a", 1, 0)}, Inconclusive},
+			ops{write(1, "a", 1, 0), write(2, "b", 1, 0), read(3, "b", -1, 0), read(20, "a", 1, 0)}, record.Inconclusive},
 		"current key without a final read": {stale,
 			ops{write(1, "a", 1, 0), write(2, "b", 1, 0), read(3, "b", 1, 0), read(4, "a", -1, 0), read(20, "a", 1, 0)},
-			Pass},
+			record.Pass},
 		"ends during a failover": {lossy,
-			ops{write(11, "a", 1, 0), read(12, "a", 1, 0), read(13, "a", -1, 0)}, Inconclusive},
-		"ends after a failover": {lossy, ops{write(11, "a", 1, 0), read(12, "a", 1, 0), read(21, "a", -1, 0)}, Pass},
+			ops{write(11, "a", 1, 0), read(12, "a", 1, 0), read(13, "a", -1, 0)}, record.Inconclusive},
+		"ends after a failover": {lossy, ops{write(11, "a", 1, 0), read(12, "a", 1, 0), read(21, "a", -1, 0)}, record.Pass},
 		"revision falls before a failover": {lossy,
-			ops{write(1, "a", 1, 10), write(2, "a", 2, 5), read(30, "a", 2, 0)}, Violation},
+			ops{write(1, "a", 1, 10), write(2, "a", 2, 5), read(30, "a", 2, 0)}, record.Violation},
 		"revision falls at a failover": {lossy,
-			ops{write(1, "a", 1, 10), write(21, "a", 2, 5), read(30, "a", 2, 5)}, Pass},
-		"revision of a final read": {stale, ops{write(1, "a", 1, 10), read(20, "a", 1, 3)}, Violation},
+			ops{write(1, "a", 1, 10), write(21, "a", 2, 5), read(30, "a", 2, 5)}, record.Pass},
+		"revision of a final read": {stale, ops{write(1, "a", 1, 10), read(20, "a", 1, 3)}, record.Violation},
 		"revision of a stale read": {stale,
-			ops{write(1, "a", 1, 10), write(2, "a", 2, 11), read(3, "a", 1, 10), read(20, "a", 2, 11)}, Pass},
+			ops{write(1, "a", 1, 10), write(2, "a", 2, 11), read(3, "a", 1, 10), read(20, "a", 2, 11)}, record.Pass},
 	} {
 		report := CheckHistory(t.Context(), c.ops, nil, c.options)
 		require.Equal(t, c.want, report.Verdict, "%s: %v", name, report.Reasons)
@@ -58,7 +59,7 @@ func TestDeclaredGuaranteesOfHistories(t *testing.T) {
 }
 
 func TestNodesWithoutFinalRead(t *testing.T) {
-	e := Evidence{Observations: []Observation{{Node: "n1"}, {Node: "n2"}, {Node: "n3"}}, Ops: []history.Op{
+	e := record.Evidence{Observations: []record.Observation{{Node: "n1"}, {Node: "n2"}, {Node: "n3"}}, Ops: []history.Op{
 		{F: history.Read, Node: "n1", Invoke: 1, Outcome: history.OK},
 		{F: history.Read, Node: "n2", Invoke: 5, Outcome: history.OK},
 		{F: history.Read, Node: "n3", Invoke: 5, Outcome: history.Fail},

@@ -6,5 +6,5 @@ import "coup/checker/record"
 // crash images.
 const NameCrashPoints = "crash points"
 
-// CrashImages counts the crash images of a run; see [Scope].
+// CrashImages counts the crash images of a run; see [record.Scope].
 type CrashImages = record.CrashImages

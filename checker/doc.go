@@ -1,14 +1,13 @@
 // Package checker checks a recorded run and gives it a verdict.
 //
-// [Check] runs every checker on the [Evidence] of a run and returns a [Report]. [CheckHistory] and [CheckStream] check
-// a history that has no faults or node observations, and [Live] checks operations while a run is in progress. The
+// [Check] runs every checker on the [record.Evidence] of a run and returns a [Report]. [CheckHistory] and [CheckStream]
+// check a history that has no faults or node observations, and [Live] checks operations while a run is in progress. The
 // package knows when faults were active, but depends neither on the code that injects them nor on any environment.
 //
-// A report's [Verdict] is [Pass] only if no checker found a violation, the cluster made progress whenever it had a
-// healthy quorum, and clients did enough work during and after each fault. [Conclude] lists the rules.
+// A report's [record.Verdict] is [record.Pass] only if no checker found a violation, the cluster made progress whenever
+// it had a healthy quorum, and clients did enough work during and after each fault. [Conclude] lists the rules.
 //
-// This package combines the results of the checkers, which are implemented in its subpackages. Many of its types are
-// aliases, whose fields and methods are documented there; for example, run "go doc coup/checker/record.Evidence".
+// This package combines the results of the checkers, which are implemented in its subpackages:
 //
 //   - [coup/checker/record]: the evidence of a run, and findings, reasons and verdicts.
 //   - [coup/checker/register]: linearizability of registers, counterexamples, and live checking.

@@ -4,13 +4,14 @@ import (
 	"slices"
 
 	"coup/checker/model"
+	"coup/checker/record"
 	"coup/history"
 )
 
 // durability is like Durability, but allows for the guarantee of queues. With at-least-once delivery, an element may
 // come out of a drained queue again, for example after a crash has lost the record of its acknowledgment. It
 // also allows for a declared loss that has reached back into the previous run.
-func (j checkState) durability() Finding {
+func (j checkState) durability() record.Finding {
 	evidence := j.evidence
 	if found := j.findings.consistency; found != nil {
 		evidence.Looks = found.Looks
@@ -23,5 +24,5 @@ func (j checkState) durability() Finding {
 			}
 		}
 	}
-	return Durability(evidence)
+	return model.Durability(evidence)
 }

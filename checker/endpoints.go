@@ -3,6 +3,7 @@ package checker
 import (
 	"fmt"
 
+	"coup/checker/record"
 	"coup/checker/stats"
 )
 
@@ -12,7 +13,7 @@ import (
 type Failover = stats.Failover
 
 // endpointNotes returns the limits of a verdict on endpoints, for its scope.
-func endpointNotes(e Evidence) (notes []string) {
+func endpointNotes(e record.Evidence) (notes []string) {
 	if e.Watched() {
 		notes = append(notes, "coup only watched. The verdict covers no fault beyond the outages and changes of the "+
 			"primary that the table of failovers lists, if any.")

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -28,7 +29,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	result := checker.Linearizability(context.Background(), checker.Evidence{Ops: ops}, checker.Options{})
+	result := checker.Linearizability(context.Background(), record.Evidence{Ops: ops}, checker.Options{})
 	for _, key := range result.Suspect {
 		fmt.Printf("%s: %s\n", key.Key, key.Outcome)
 	}

@@ -39,9 +39,9 @@ type Failure struct {
 	// LogPattern is a value for [KnownFailure.Log] that names its log line or file. It may be empty.
 	LogPattern string `json:"log_pattern,omitempty"`
 
-	Verdict  Verdict `json:"verdict"` // Violation or Unavailable
-	Checker  string  `json:"checker"`
-	Symptoms int     `json:"symptoms"` // the number of anomalies, including those that no reason lists
+	Verdict  record.Verdict `json:"verdict"` // Violation or Unavailable
+	Checker  string         `json:"checker"`
+	Symptoms int            `json:"symptoms"` // the number of anomalies, including those that no reason lists
 	// At is when the first symptom appeared, since the run began, or 0 if that is unknown.
 	At    time.Duration `json:"at_ns,omitempty"`
 	Nodes []string      `json:"nodes,omitempty"` // the nodes involved in the first symptom, the most affected one first
@@ -51,7 +51,7 @@ type Failure struct {
 	// report only counts these symptoms.
 	Reasons  []int     `json:"reasons,omitempty"`
 	Suspects []Suspect `json:"suspects,omitempty"` // most likely first
-	// Hint is the [Reason.Hint] of the first symptom that has one.
+	// Hint is the [record.Reason.Hint] of the first symptom that has one.
 	Hint string `json:"hint,omitempty"`
 	// Variants lists the other causes that symptoms of this failure had. Each may be another bug, so the failure is only
 	// known if they are too.

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/model"
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -30,68 +32,68 @@ func TestJepsenHistories(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		history string
-		want    Verdict
+		want    record.Verdict
 		checker string
 	}{
-		"empty too early": {queue("dequeue|nil|:type :fail :error :empty"), Violation, "queue"},
-		"exhausted":       {queue("dequeue|nil|:type :fail :value :exhausted"), Violation, "queue"},
-		"another error":   {queue("dequeue|nil|:type :fail :error :timeout"), Pass, ""},
-		"empty":           {queue("dequeue|nil|"+ok+"2", "dequeue|nil|:type :fail :error :empty"), Pass, ""},
-		"drain":           {queue("drain|nil|"+ok+"[2]", "drain|nil|"+ok+"[]"), Pass, ""},
-		"drain loses":     {queue("drain|nil|" + ok + "[]"), Violation, "queue"},
-		"drain times out": {queue("drain|nil|:type :info :value :timeout"), Inconclusive, "queue"},
+		"empty too early": {queue("dequeue|nil|:type :fail :error :empty"), record.Violation, "queue"},
+		"exhausted":       {queue("dequeue|nil|:type :fail :value :exhausted"), record.Violation, "queue"},
+		"another error":   {queue("dequeue|nil|:type :fail :error :timeout"), record.Pass, ""},
+		"empty":           {queue("dequeue|nil|"+ok+"2", "dequeue|nil|:type :fail :error :empty"), record.Pass, ""},
+		"drain":           {queue("drain|nil|"+ok+"[2]", "drain|nil|"+ok+"[]"), record.Pass, ""},
+		"drain loses":     {queue("drain|nil|" + ok + "[]"), record.Violation, "queue"},
+		"drain times out": {queue("drain|nil|:type :info :value :timeout"), record.Inconclusive, "queue"},
 		"drain logs its dequeues": {queue() + `{:process 5 :type :invoke :f :drain}
 			{:process 5 :type :invoke :f :dequeue} {:process 5 :type :fail :f :dequeue :value :exhausted}
-			{:process 5 :type :ok :f :drain :value :exhausted}`, Violation, "queue"},
+			{:process 5 :type :ok :f :drain :value :exhausted}`, record.Violation, "queue"},
 		"drain ends with a plain failure": {queue() + `{:process 5 :type :invoke :f :drain}
 			{:process 5 :type :invoke :f :dequeue} {:process 5 :type :fail :f :dequeue}
-			{:process 5 :type :ok :f :drain :value :exhausted}`, Violation, "queue"},
+			{:process 5 :type :ok :f :drain :value :exhausted}`, record.Violation, "queue"},
 		"drain repeats its invocation": {queue() + `{:process 5 :type :invoke :f :drain}
 			{:process 5 :type :ok :f :dequeue :value 2} {:process 5 :type :invoke :f :drain}
-			{:process 5 :type :ok :f :drain :value :exhausted}`, Pass, ""},
+			{:process 5 :type :ok :f :drain :value :exhausted}`, record.Pass, ""},
 		"logged drain times out": {queue() + `{:process 5 :type :invoke :f :drain}
 			{:process 5 :type :invoke :f :dequeue} {:process 5 :type :ok :f :dequeue :value 2}
-			{:process 5 :type :info :f :drain :value :timeout}`, Pass, ""},
+			{:process 5 :type :info :f :drain :value :timeout}`, record.Pass, ""},
 		"enqueue during a logged drain": {queue() + `{:process 5 :type :invoke :f :drain}
 			{:process 5 :type :ok :f :dequeue :value 2}
 			{:process 6 :type :invoke :f :enqueue :value 3} {:process 6 :type :ok :f :enqueue :value 3}
-			{:process 5 :type :ok :f :drain :value :exhausted}`, Pass, ""},
-		"drain of a key": {jepsenHistory("enqueue|[7 1]|"+ok+"[7 1]", "drain|[7 nil]|"+ok+"[7 []]"), Violation, "queue"},
+			{:process 5 :type :ok :f :drain :value :exhausted}`, record.Pass, ""},
+		"drain of a key": {jepsenHistory("enqueue|[7 1]|"+ok+"[7 1]", "drain|[7 nil]|"+ok+"[7 []]"), record.Violation, "queue"},
 
-		"drain out of order":   {queue("enqueue|3|"+ok+"3", "drain|nil|"+ok+"[3 2]"), Violation, "queue"},
-		"drain of a set":       {queue("enqueue|0|"+ok+"0", "drain|nil|"+ok+"#{0 2}"), Pass, ""},
-		"drain of a set loses": {queue("enqueue|3|"+ok+"3", "drain|nil|"+ok+"#{3}"), Violation, "queue"},
+		"drain out of order":   {queue("enqueue|3|"+ok+"3", "drain|nil|"+ok+"[3 2]"), record.Violation, "queue"},
+		"drain of a set":       {queue("enqueue|0|"+ok+"0", "drain|nil|"+ok+"#{0 2}"), record.Pass, ""},
+		"drain of a set loses": {queue("enqueue|3|"+ok+"3", "drain|nil|"+ok+"#{3}"), record.Violation, "queue"},
 
 		"decrements": {jepsenHistory("init|5|"+ok+"5", "decr|2|"+ok+"2", "decr|nil|:type :info", "read|nil|"+ok+"2"),
-			Pass, ""},
+			record.Pass, ""},
 		"lost decrement": {jepsenHistory("init|nil|"+ok+"nil", "decr|2|"+ok+"2", "read|nil|"+ok+"0"),
-			Violation, "counter"},
+			record.Violation, "counter"},
 
-		"counter":            {jepsenHistory("add|1|"+ok+"1", "add|1|:type :info", "read|nil|"+ok+"2"), Pass, ""},
-		"counter loses":      {jepsenHistory("add|1|"+ok+"1", "add|1|"+ok+"1", "read|nil|"+ok+"1"), Violation, "counter"},
-		"set":                {jepsenHistory("add|1|"+ok+"1", "final-read|nil|"+ok+"#{1}"), Pass, ""},
-		"set never read":     {jepsenHistory("add|1|"+ok+"1", "read|nil|:type :fail"), Inconclusive, "set"},
-		"set read too early": {jepsenHistory("read|nil|"+ok+"#{}", "add|1|"+ok+"1"), Inconclusive, "set"},
+		"counter":            {jepsenHistory("add|1|"+ok+"1", "add|1|:type :info", "read|nil|"+ok+"2"), record.Pass, ""},
+		"counter loses":      {jepsenHistory("add|1|"+ok+"1", "add|1|"+ok+"1", "read|nil|"+ok+"1"), record.Violation, "counter"},
+		"set":                {jepsenHistory("add|1|"+ok+"1", "final-read|nil|"+ok+"#{1}"), record.Pass, ""},
+		"set never read":     {jepsenHistory("add|1|"+ok+"1", "read|nil|:type :fail"), record.Inconclusive, "set"},
+		"set read too early": {jepsenHistory("read|nil|"+ok+"#{}", "add|1|"+ok+"1"), record.Inconclusive, "set"},
 		"one set never read": {jepsenHistory("add|[1 1]|"+ok+"[1 1]", "add|[2 1]|"+ok+"[2 1]", "read|[1 nil]|"+ok+"[1 #{1}]"),
-			Inconclusive, "set"},
-		"queue never read":     {jepsenHistory("enqueue|1|" + ok + "1"), Inconclusive, "queue"},
-		"register never read":  {jepsenHistory("write|1|"+ok+"1", "read|nil|:type :info"), Inconclusive, NameCoverage},
-		"lists never read":     {jepsenHistory("txn|[[:append 1 1]]|" + ok + "[[:append 1 1]]"), Inconclusive, Transactions},
-		"last register unread": {jepsenHistory("read|[1 nil]|"+ok+"[1 nil]", "write|[2 1]|"+ok+"[2 1]"), Pass, ""},
+			record.Inconclusive, "set"},
+		"queue never read":     {jepsenHistory("enqueue|1|" + ok + "1"), record.Inconclusive, "queue"},
+		"register never read":  {jepsenHistory("write|1|"+ok+"1", "read|nil|:type :info"), record.Inconclusive, NameCoverage},
+		"lists never read":     {jepsenHistory("txn|[[:append 1 1]]|" + ok + "[[:append 1 1]]"), record.Inconclusive, model.Transactions},
+		"last register unread": {jepsenHistory("read|[1 nil]|"+ok+"[1 nil]", "write|[2 1]|"+ok+"[2 1]"), record.Pass, ""},
 
-		"a word for a set": {jepsenHistory("read|nil|"+ok+":oops", "add|1|"+ok+"1", "read|nil|"+ok+"[1]"), Violation,
+		"a word for a set": {jepsenHistory("read|nil|"+ok+":oops", "add|1|"+ok+"1", "read|nil|"+ok+"[1]"), record.Violation,
 			NameResponses},
-		"no ID": {jepsenHistory("generate|nil|" + ok + "nil"), Violation, NameResponses},
+		"no ID": {jepsenHistory("generate|nil|" + ok + "nil"), record.Violation, NameResponses},
 		"reported impossible": {jepsenHistory(`read|nil|:type :fail :error "impossible_response: no table"`,
-			"read|nil|"+ok+"nil"), Violation, NameResponses},
+			"read|nil|"+ok+"nil"), record.Violation, NameResponses},
 
 		"pairs": {jepsenHistory("write|[2 7]|"+ok+"[2 7]", "cas|[[2 7] [3 1]]|"+ok+"[[2 7] [3 1]]", "read|nil|"+ok+"[3 1]"),
-			Pass, ""},
+			record.Pass, ""},
 		"stale pair": {jepsenHistory("write|[2 7]|"+ok+"[2 7]", "write|[3 1]|"+ok+"[3 1]", "read|nil|"+ok+"[2 7]"),
-			Violation, NameLinearizability},
+			record.Violation, NameLinearizability},
 		"large tokens decrease": {jepsenHistory("acquire|nil|"+ok+"18446744073709551615", "acquire|nil|"+ok+"9223372036854775808"),
-			Violation, "lock"},
-		"large tokens increase": {jepsenHistory("acquire|nil|"+ok+"9", "acquire|nil|"+ok+"9223372036854775808"), Pass, ""},
+			record.Violation, "lock"},
+		"large tokens increase": {jepsenHistory("acquire|nil|"+ok+"9", "acquire|nil|"+ok+"9223372036854775808"), record.Pass, ""},
 	} {
 		scan := func(yield func([]history.Event) error) error {
 			return history.ScanEDN(strings.NewReader(c.history), yield)
@@ -99,7 +101,7 @@ func TestJepsenHistories(t *testing.T) {
 		report, err := CheckStream(t.Context(), scan, func() []string { return nil }, Options{})
 		require.NoError(t, err, name)
 		require.Equal(t, c.want, report.Verdict, "%s: %v", name, report.Reasons)
-		if c.want != Pass {
+		if c.want != record.Pass {
 			require.Equal(t, c.checker, report.Reasons[0].Checker, name)
 		}
 	}

@@ -11,9 +11,11 @@ import (
 
 	"coup/checker/internal/hist"
 	"coup/checker/model"
+	"coup/checker/progress"
 	"coup/checker/raftstate"
 	"coup/checker/record"
 	"coup/checker/register"
+	"coup/checker/stats"
 	"coup/checker/txn"
 	"coup/history"
 	"coup/internal/format"
@@ -25,7 +27,7 @@ func validateInitial(options Options, ops []history.Op) error {
 		return nil
 	}
 	for name := range model.ByModel(ops, options.Model) {
-		if err := CanBegin(name, options.Initial); err != nil {
+		if err := model.CanBegin(name, options.Initial); err != nil {
 			return fmt.Errorf("--initial: %w", err)
 		}
 	}
@@ -44,7 +46,7 @@ func hasModels(kinds map[string][]history.Op) error {
 
 // suggestInitial adds a hint to use --initial if an initial value may explain the violation.
 func (r *Report) suggestInitial(ops []history.Op, options Options) {
-	if r.Verdict != Violation || options.Initial != nil {
+	if r.Verdict != record.Violation || options.Initial != nil {
 		return
 	}
 	if first := model.ObservedInitialValue(ops); first != nil {
@@ -91,7 +93,7 @@ func CheckStream(ctx context.Context, scan func(yield func([]history.Event) erro
 	if errors.Is(err, errObjects) || err == nil && transactions && !leveled {
 		ops, err := register.ReadOps(scan, nil)
 		if err == nil && options.Model != "" {
-			err = CanCheck(options.Model, ops)
+			err = model.CanCheck(options.Model, ops)
 		}
 		if err == nil {
 			err = cmp.Or(hasModels(model.ByModel(ops, options.Model)), validateInitial(options, ops))
@@ -109,12 +111,12 @@ func CheckStream(ctx context.Context, scan func(yield func([]history.Event) erro
 		return CheckHistory(ctx, ops, damage(), options), nil
 	}
 	head = nil
-	var registers *LinearizabilityResult
-	objects := make(map[string]Finding)
+	var registers *register.LinearizabilityResult
+	objects := make(map[string]record.Finding)
 	if err == nil && transactions {
 		var found txn.Result
 		found, err = live.Transactions()
-		objects[Transactions] = model.ConcludeTransactions(found, options.Isolation)
+		objects[model.Transactions] = model.ConcludeTransactions(found, options.Isolation)
 	} else if err == nil {
 		registers, err = register.FinishStream(ctx, live, scan, ops, options.forRegister())
 	}
@@ -138,11 +140,11 @@ func (o Options) streams(e *history.Event) bool {
 		return false
 	}
 	if e.F == history.Txn {
-		return !o.Search && o.Initial == nil && (o.Model == Transactions || o.Model == "" &&
+		return !o.Search && o.Initial == nil && (o.Model == model.Transactions || o.Model == "" &&
 			!model.HasMicroOp(e.Value, "add"))
 	}
 	_, list := e.Value.(history.List)
-	return !o.Search && !o.guarantee().Weak() && !list && e.F.OfRegister() && (o.Model == "" || o.Model == Register)
+	return !o.Search && !o.guarantee().Weak() && !list && e.F.OfRegister() && (o.Model == "" || o.Model == model.Register)
 }
 
 // errObjects stops the scan of a history that cannot be checked as a stream, because its checkers need all of it.
@@ -155,7 +157,7 @@ var errObjects = errors.New("the history cannot be checked as a stream")
 // Written values need not be unique. Only the options for search budgets and algorithms, Pages, Model, Initial,
 // Isolation, Queue, Consistency and LossWindows apply.
 func CheckHistory(ctx context.Context, ops []history.Op, damage []string, options Options) Report {
-	evidence := Evidence{Ops: ops}
+	evidence := record.Evidence{Ops: ops}
 	if len(ops) > 0 {
 		evidence.Timeline.Load = ops[0].Invoke
 	}
@@ -163,9 +165,9 @@ func CheckHistory(ctx context.Context, ops []history.Op, damage []string, option
 	if options.Isolation != "" && options.Model == "" { // the level applies to all transactions, and only to them
 		others := func(op history.Op) bool { return op.F != history.Txn }
 		kinds = model.ByModel(slices.DeleteFunc(slices.Clone(ops), func(op history.Op) bool { return !others(op) }), "")
-		kinds[Transactions] = slices.DeleteFunc(slices.Clone(ops), others)
+		kinds[model.Transactions] = slices.DeleteFunc(slices.Clone(ops), others)
 	}
-	if err := CanCheck(options.Model, ops); options.Model != "" && err != nil {
+	if err := model.CanCheck(options.Model, ops); options.Model != "" && err != nil {
 		kinds, damage = map[string][]history.Op{}, append(slices.Clone(damage), notChecked(err))
 	}
 	if err := hasModels(kinds); err != nil {
@@ -174,32 +176,32 @@ func CheckHistory(ctx context.Context, ops []history.Op, damage []string, option
 	for name, ops := range kinds {
 		kinds[name] = model.WithInitialValues(ops, name, options.Initial)
 	}
-	var result *LinearizabilityResult
-	objects := make(map[string]Finding)
+	var result *register.LinearizabilityResult
+	objects := make(map[string]record.Finding)
 	var measured *record.Consistency
-	var revisions Finding
+	var revisions record.Finding
 	weak := weakModels(kinds, options)
 	if len(weak) > 0 {
-		g, in := options.guarantee(), historyInput(weak[Register], weak[setModel], options)
+		g, in := options.guarantee(), historyInput(weak[model.Register], weak[setModel], options)
 		found := checkHistoryConsistency(ctx, in, g)
 		objects[NameConsistency], measured, revisions = found.Finding, &found.Measured, weakRevisions(ops, g, in)
 	} else {
-		revisions = Revisions(ops)
+		revisions = raftstate.Revisions(ops)
 	}
-	if registers, any := kinds[Register]; any && weak[Register] == nil || len(ops) == 0 {
-		of := Linearizability(ctx, Evidence{Ops: registers}, options)
+	if registers, any := kinds[model.Register]; any && weak[model.Register] == nil || len(ops) == 0 {
+		of := Linearizability(ctx, record.Evidence{Ops: registers}, options)
 		result = &of
 	}
-	for _, m := range Models() {
-		if ops := kinds[m.Name]; m.Name != Register && len(ops) > 0 && weak[m.Name] == nil {
+	for _, m := range model.Models() {
+		if ops := kinds[m.Name]; m.Name != model.Register && len(ops) > 0 && weak[m.Name] == nil {
 			m = m.WithLimits(ctx, options.forRegister())
 			objects[m.Name] = requireObservation(model.Check(m, ops, options.guarantees()), m.Name, ops)
 		}
 	}
 	objects[NameResponses] = impossibleResponses(ops, kinds)
 	keys := changedOnly{reveals: observes}
-	for i := range kinds[Register] {
-		keys.add(&kinds[Register][i])
+	for i := range kinds[model.Register] {
+		keys.add(&kinds[model.Register][i])
 	}
 	gaps, notes := keys.ofRegisters()
 	for name, ops := range kinds {
@@ -207,7 +209,7 @@ func CheckHistory(ctx context.Context, ops []history.Op, damage []string, option
 			gaps, notes = nil, nil
 		}
 	}
-	report := concludeHistory(result, objects, revisions, Summarize(evidence), slices.Concat(damage, gaps))
+	report := concludeHistory(result, objects, revisions, stats.Summarise(evidence), slices.Concat(damage, gaps))
 	report.Scope.Consistency = format.Texts(measured, format.Readable)
 	report.Scope.Note(slices.Concat(notes, objects[NameConsistency].Notes, revisions.Notes)...)
 	report.suggestInitial(ops, options)
@@ -216,18 +218,20 @@ func CheckHistory(ctx context.Context, ops []history.Op, damage []string, option
 
 // concludeHistory builds the report for a history that is checked by itself. result is nil if the history has no
 // registers. objects holds the findings for all other objects, by model.
-func concludeHistory(result *LinearizabilityResult, objects map[string]Finding, revisions Finding, stats Stats,
+func concludeHistory(result *register.LinearizabilityResult, objects map[string]record.Finding,
+	revisions record.Finding, stats stats.Stats,
 	damage []string) Report {
 	report := Report{
-		Linearizability: LinearizabilityResult{Suspect: []KeyResult{}}, Stats: stats,
-		Reasons: []Reason{}, Faults: []FaultCount{}, Coverage: Coverage{Rows: []CoverageRow{}, Holes: []string{}},
+		Linearizability: register.LinearizabilityResult{Suspect: []register.KeyResult{}}, Stats: stats,
+		Reasons: []record.Reason{}, Faults: []FaultCount{}, Coverage: progress.Coverage{Rows: []progress.CoverageRow{},
+			Holes: []string{}},
 	}
 	if result != nil {
 		report.Linearizability = *result
 		summary, reasons := register.Conclude(*result)
 		report.conclude(NameLinearizability, summary, reasons)
 	}
-	for _, m := range Models() {
+	for _, m := range model.Models() {
 		if found, any := objects[m.Name]; any {
 			summary, reasons := record.Conclude(found)
 			report.conclude(m.Name, summary, reasons)
@@ -248,15 +252,15 @@ func concludeHistory(result *LinearizabilityResult, objects map[string]Finding, 
 	summary, reasons := concludeHarness(
 		checkState{findings: Findings{Canary: Canary(), Linearizability: report.Linearizability}})
 	report.conclude(NameHarness, summary, reasons)
-	incomplete := record.Reasons(Inconclusive, damage)
+	incomplete := record.Reasons(record.Inconclusive, damage)
 	if stats.OK == 0 {
-		incomplete = append(incomplete, Reason{Verdict: Inconclusive, Text: "No operation succeeded, so nothing was proven."})
+		incomplete = append(incomplete, record.Reason{Verdict: record.Inconclusive, Text: "No operation succeeded, so nothing was proven."})
 	}
 	if len(incomplete) > 0 {
 		report.conclude(NameCoverage, "The history has coverage gaps.", incomplete)
 	}
 	report.Scope = report.historyScope()
-	for _, m := range Models() {
+	for _, m := range model.Models() {
 		report.Scope.Note(objects[m.Name].Notes...)
 	}
 	report.hintAtRefusals(Options{})

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/internal/hist"
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -38,14 +39,14 @@ func TestInitialValuesOfRegisters(t *testing.T) {
 	}
 	for _, writes := range []int{2, maxInMemory} {
 		good := sequence(history.Int(0), history.Int(writes), writes)
-		require.Equal(t, Pass, check(good, history.Int(0)).Verdict)
+		require.Equal(t, record.Pass, check(good, history.Int(0)).Verdict)
 		refused := check(good, nil)
-		require.Equal(t, Violation, refused.Verdict)
+		require.Equal(t, record.Violation, refused.Verdict)
 		require.Contains(t, refused.Reasons[0].Details, "If registers held 0 when the history began, pass --initial 0")
 
 		for _, held := range []history.Value{history.Int(0), nil} {
 			stale := check(sequence(history.Int(0), held, writes), history.Int(0))
-			require.Equal(t, Violation, stale.Verdict)
+			require.Equal(t, record.Violation, stale.Verdict)
 			require.NotContains(t, stale.Reasons[0].Details, "--initial")
 			require.Contains(t, stale.Reasons[0].Text, "Process 0 read "+hist.Value(held))
 		}

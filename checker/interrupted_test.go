@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -23,7 +24,7 @@ func TestAnInterruptedRecoveryIsAnOutageOnlyAfterTheLimit(t *testing.T) {
 			e.Ops = append(e.Ops, failed(read(ms, ms, ms+400, 0)), maybeWrite(ms+1, ms, int64(700_000+ms)))
 		}
 		e.Observations = e.Observations[:2]
-		e.Timeline = Timeline{Load: e.Timeline.Load, End: at(end), Interrupted: true}
+		e.Timeline = record.Timeline{Load: e.Timeline.Load, End: at(end), Interrupted: true}
 		found := Availability(e, Options{Restart: at(c.restart)})
 		require.Equal(t, c.want, len(found.Broken) > 0, "%v: %v", c, found)
 	}

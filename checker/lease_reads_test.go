@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/internal/hist"
+	"coup/checker/record"
+	"coup/checker/register"
 	"coup/history"
 )
 
@@ -32,48 +34,48 @@ func revised(ops []history.Op) []history.Op {
 // that was not served from a lease, did not request one, or ran before or after the clock fault, and a read of a value
 // that it could never have seen.
 func TestLeaseReads(t *testing.T) {
-	slow, little := Clock{Node: "n1", Rate: 0.1, Jump: 0}, Clock{Node: "n1", Rate: 0.95, Jump: 0}
+	slow, little := record.Clock{Node: "n1", Rate: 0.1, Jump: 0}, record.Clock{Node: "n1", Rate: 0.95, Jump: 0}
 	stale := func(begin int) history.Op { return byLease(read(9, begin, begin+10, 2001)) }
 	for _, c := range []struct {
 		name    string
-		clocks  []Clock
+		clocks  []record.Clock
 		read    history.Op
-		want    Verdict
+		want    record.Verdict
 		by      string // the checker that reports it
 		summary string
 	}{
-		{"beyond the bound", []Clock{slow}, stale(12_000), Pass, "",
+		{"beyond the bound", []record.Clock{slow}, stale(12_000), record.Pass, "",
 			"1 of 1 keys are not linearizable with these reads, which is expected beyond the bound: k"},
-		{"soon after the healing", []Clock{slow}, stale(15_400), Pass, "", "1 of 1 keys are not linearizable"},
-		{"fresh, beyond the bound", []Clock{slow}, byLease(read(9, 12_060, 12_070, 2222)), Pass, "",
+		{"soon after the healing", []record.Clock{slow}, stale(15_400), record.Pass, "", "1 of 1 keys are not linearizable"},
+		{"fresh, beyond the bound", []record.Clock{slow}, byLease(read(9, 12_060, 12_070, 2222)), record.Pass, "",
 			"These reads were also consistent: 1 of 1 keys"},
-		{"within the bound", []Clock{little}, stale(12_000), Violation, NameLinearizability,
+		{"within the bound", []record.Clock{little}, stale(12_000), record.Violation, NameLinearizability,
 			"clocks stayed within the bound of 10%"},
-		{"with right clocks", nil, stale(12_000), Violation, NameLinearizability, "clocks stayed within the bound of 10%"},
-		{"before", []Clock{slow}, stale(9_000), Violation, NameLinearizability, "0 of them while"},
-		{"long after", []Clock{slow}, stale(16_000), Violation, NameLinearizability, "0 of them while"},
-		{"not by lease", []Clock{slow}, func() history.Op { r := stale(12_000); r.ByLease = false; return r }(), Violation,
+		{"with right clocks", nil, stale(12_000), record.Violation, NameLinearizability, "clocks stayed within the bound of 10%"},
+		{"before", []record.Clock{slow}, stale(9_000), record.Violation, NameLinearizability, "0 of them while"},
+		{"long after", []record.Clock{slow}, stale(16_000), record.Violation, NameLinearizability, "0 of them while"},
+		{"not by lease", []record.Clock{slow}, func() history.Op { r := stale(12_000); r.ByLease = false; return r }(), record.Violation,
 			NameLinearizability, ""},
-		{"not asked of a lease", []Clock{slow}, func() history.Op { r := stale(12_000); r.AskedLease = false; return r }(),
-			Violation, NameLinearizability, ""},
-		{"of what nobody wrote", []Clock{slow}, byLease(read(9, 12_000, 12_010, 777_777_777)), Violation, NameLeaseReads, ""},
-		{"of what is written later", []Clock{slow}, byLease(read(9, 12_000, 12_010, 2981)), Violation, NameLeaseReads, ""},
+		{"not asked of a lease", []record.Clock{slow}, func() history.Op { r := stale(12_000); r.AskedLease = false; return r }(),
+			record.Violation, NameLinearizability, ""},
+		{"of what nobody wrote", []record.Clock{slow}, byLease(read(9, 12_000, 12_010, 777_777_777)), record.Violation, NameLeaseReads, ""},
+		{"of what is written later", []record.Clock{slow}, byLease(read(9, 12_000, 12_010, 2981)), record.Violation, NameLeaseReads, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			evidence := passingRun()
 			another := byLease(read(8, 1030, 1035, 2001)) // a read that was served from a lease
 			evidence.Ops = append(evidence.Ops, c.read, another)
 			revised(evidence.Ops)
-			evidence.Faults = []Fault{slowed(10_000, 15_000, c.clocks...), evidence.Faults[1]}
+			evidence.Faults = []record.Fault{slowed(10_000, 15_000, c.clocks...), evidence.Faults[1]}
 			evidence.Faults[0].Name = "kill-leader" // the name in the plan
 			report := Check(context.Background(), evidence,
-				Options{Workers: 1, Lease: &LeaseBound{Drift: 10, Patience: 450 * time.Millisecond}})
+				Options{Workers: 1, Lease: &register.LeaseBound{Drift: 10, Patience: 450 * time.Millisecond}})
 			require.Equal(t, c.want, report.Verdict, report.Reasons)
 			for _, result := range report.Checkers {
 				if result.Name == NameLeaseReads {
 					require.Contains(t, result.Summary, c.summary)
 				}
-				if c.want == Pass || result.Name == c.by {
+				if c.want == record.Pass || result.Name == c.by {
 					require.Equal(t, c.want, result.Verdict, result)
 				}
 			}
@@ -88,11 +90,11 @@ func TestUnusedLeaseReadsAreInconclusive(t *testing.T) {
 	r.AskedLease = true
 	evidence.Ops = append(evidence.Ops, r)
 	report := Check(context.Background(), evidence,
-		Options{Workers: 1, Lease: &LeaseBound{Drift: 10, Patience: time.Second}})
-	require.Equal(t, Inconclusive, report.Verdict)
+		Options{Workers: 1, Lease: &register.LeaseBound{Drift: 10, Patience: time.Second}})
+	require.Equal(t, record.Inconclusive, report.Verdict)
 	require.Contains(t, report.Reasons[0].Text, "No read was served from a lease")
 
 	report = Check(context.Background(), passingRun(), Options{Workers: 1, LeaseReads: true})
-	require.Equal(t, Inconclusive, report.Verdict, "nobody asked, though somebody was to")
+	require.Equal(t, record.Inconclusive, report.Verdict, "nobody asked, though somebody was to")
 	require.Contains(t, report.Reasons[0].Text, "(0 requested)")
 }

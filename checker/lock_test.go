@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -18,11 +19,12 @@ func TestLeasesLastForASecond(t *testing.T) {
 	next := func(at int) history.Op { return do(history.Acquire, 2, at, at+1, nil, history.Int(2)) }
 	wrote := do(history.Write, 1, 10, 12, one, nil)
 	gone := func(at int) history.Op { return do(history.Read, 2, at, at+1, nil, nil) }
-	wrong := []Fault{{Attempt: Installed, Clocks: []Clock{{Node: "n1", Jump: at(9000)}}, Begun: at(20), Cleared: at(30)}}
+	wrong := []record.Fault{{Attempt: record.Installed, Clocks: []record.Clock{{Node: "n1", Jump: at(9000)}},
+		Begun: at(20), Cleared: at(30)}}
 	for name, c := range map[string]struct {
 		model  string
 		ops    []history.Op
-		faults []Fault
+		faults []record.Fault
 		broken []string
 	}{
 		"a lock":    {"lock", []history.Op{taken, next(1010)}, nil, nil},
@@ -35,16 +37,16 @@ func TestLeasesLastForASecond(t *testing.T) {
 		"a session by a wrong clock": {"ephemeral", []history.Op{wrote, gone(40)}, wrong, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			report := Judge(t.Context(), Evidence{Ops: c.ops, Faults: c.faults}, Options{Model: c.model})
+			report := Judge(t.Context(), record.Evidence{Ops: c.ops, Faults: c.faults}, Options{Model: c.model})
 			var broken []string
 			for _, r := range report.Reasons {
-				if r.Verdict == Violation {
+				if r.Verdict == record.Violation {
 					broken = append(broken, r.Text)
 				}
 			}
 			require.Equal(t, c.broken, broken)
 			alone := CheckHistory(t.Context(), c.ops, nil, Options{Model: c.model})
-			require.Equal(t, Pass, alone.Verdict, alone.Reasons)
+			require.Equal(t, record.Pass, alone.Verdict, alone.Reasons)
 		})
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/model"
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -15,7 +16,7 @@ func TestLostWritesAreSummarized(t *testing.T) {
 	element := func(process, begin, end int, of history.F, v int, outcome history.Type) history.Op {
 		return operation(process, begin, end, of, history.Int(v), nil, outcome)
 	}
-	evidence := Evidence{Faults: []Fault{fault("split", 10, 40), fault("kill-leader", 50, 60)}, Ops: []history.Op{
+	evidence := record.Evidence{Faults: []record.Fault{fault("split", 10, 40), fault("kill-leader", 50, 60)}, Ops: []history.Op{
 		element(1, 1, 2, history.Add, 1, history.OK), element(2, 11, 12, history.Add, 2, history.OK),
 		element(2, 13, 14, history.Add, 3, history.OK), element(2, 15, 16, history.Add, 4, history.Info),
 		element(3, 15, 16, history.Add, 5, history.Fail),

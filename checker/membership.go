@@ -17,7 +17,7 @@ import (
 const NameMembership = "membership"
 
 // Membership checks the membership requests that each fault recorded, as one linearizable object.
-func Membership(faults []Fault) (finding Finding) {
+func Membership(faults []record.Fault) (finding record.Finding) {
 	var sum membership.Stats
 	for _, f := range faults {
 		if f.Membership == nil {
@@ -50,9 +50,9 @@ func Membership(faults []Fault) (finding Finding) {
 var membershipRow = row{
 	name: NameMembership,
 	applies: func(j checkState) bool {
-		return slices.ContainsFunc(j.evidence.Faults, func(f Fault) bool { return f.Membership != nil })
+		return slices.ContainsFunc(j.evidence.Faults, func(f record.Fault) bool { return f.Membership != nil })
 	},
-	conclude: func(j checkState) (string, []Reason) {
+	conclude: func(j checkState) (string, []record.Reason) {
 		summary, reasons := record.Conclude(Membership(j.evidence.Faults))
 		for _, f := range j.evidence.Faults {
 			if reason, differ := differingMembers(j.evidence, f, j.options); differ {

@@ -7,6 +7,7 @@ import (
 
 	"coup/checker/internal/hist"
 	"coup/checker/model"
+	"coup/checker/record"
 	"coup/checker/txn"
 	"coup/history"
 	"coup/internal/format"
@@ -74,7 +75,7 @@ func (c *changedOnly) add(op *history.Op) {
 	}
 	times, known := c.keys[op.Key]
 	if !known {
-		times = keyTimes{Never, hist.Earliest}
+		times = keyTimes{record.Never, hist.Earliest}
 	}
 	if c.reveals(op) {
 		times.observed, c.observed = max(times.observed, op.Return), true
@@ -87,7 +88,7 @@ func (c *changedOnly) add(op *history.Op) {
 // list returns the keys in sorted order.
 func (c *changedOnly) list() (keys []string) {
 	for key, times := range c.keys {
-		if times.changed != Never && times.observed < times.changed {
+		if times.changed != record.Never && times.observed < times.changed {
 			keys = append(keys, key)
 		}
 	}
@@ -109,7 +110,7 @@ func (c *changedOnly) ofRegisters() (gaps, notes []string) {
 }
 
 // requireObservation adds to the finding for the operations of a model what could not be checked for lack of reads.
-func requireObservation(found Finding, name string, ops []history.Op) Finding {
+func requireObservation(found record.Finding, name string, ops []history.Op) record.Finding {
 	if gap := unobserved(name, ops); gap != "" {
 		found.Unknown = append(found.Unknown, gap)
 	}

@@ -6,6 +6,7 @@ import (
 	"coup/checker/model"
 	"coup/checker/progress"
 	"coup/checker/raftstate"
+	"coup/checker/record"
 	"coup/checker/register"
 	"coup/history"
 )
@@ -36,9 +37,9 @@ type Options struct {
 	Consistency string
 	// LossWindows are the periods in which a failover or power loss happened, if Consistency allows a loss then. If it
 	// is nil, they are taken from the faults and observations of a run.
-	LossWindows []Span
+	LossWindows []record.Span
 	// Queue is what the system's queues guarantee.
-	Queue QueueGuarantee
+	Queue model.QueueGuarantee
 	// AutoCompacts declares that the store discards old revisions by itself.
 	AutoCompacts bool
 	// ExpectedErrors holds parts of the internal errors that the system may return without a fault.
@@ -56,15 +57,15 @@ type Options struct {
 	Restart time.Duration
 	// Start is how long a node may take to serve after its process has started. It is 0 if the system declares no bound.
 	Start         time.Duration
-	MinOps        int         // operations of each type required in a fault type's windows; default 5
-	MinBefore     int         // successes required before the first fault; default MinBefore
-	AllowNoFaults bool        // a run in which no fault was planned may pass
-	Members       []string    // the members when no fault is active; empty if unknown
-	Lease         *LeaseBound // timing assumptions of leases; nil if there are no lease reads
-	LeaseReads    bool        // the workload requested lease reads
-	Recipe        *Recipe     // the recipe that the run followed, without its steps; nil if none
-	Troubled      bool        // background faults were always active, so progress is required only at the end
-	Simulated     bool        // the simulator let the nodes converge at the end and compared their states directly
+	MinOps        int                  // operations of each type required in a fault type's windows; default 5
+	MinBefore     int                  // successes required before the first fault; default MinBefore
+	AllowNoFaults bool                 // a run in which no fault was planned may pass
+	Members       []string             // the members when no fault is active; empty if unknown
+	Lease         *register.LeaseBound // timing assumptions of leases; nil if there are no lease reads
+	LeaseReads    bool                 // the workload requested lease reads
+	Recipe        *progress.Recipe     // the recipe that the run followed, without its steps; nil if none
+	Troubled      bool                 // background faults were always active, so progress is required only at the end
+	Simulated     bool                 // the simulator let the nodes converge at the end and compared their states directly
 	// ReportsRaftState is true if the nodes report their terms, votes and indexes and the revision of each write, as
 	// raftnode does. A record that lacks these is then incomplete.
 	ReportsRaftState bool

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/register"
 	"coup/history"
 )
 
@@ -15,7 +16,7 @@ func TestOptionsReachEachPackage(t *testing.T) {
 	all := Options{
 		Workers: 1, KeyTimeout: 2, Timeout: 3, MaxMemory: 4, Pages: "pages", Search: true, SkipCrossCheck: true,
 		Model: "set", Initial: history.Int(5), Operations: []history.F{history.Add}, MaxGap: time.Hour, Failover: 6,
-		Restart: 7, MinOps: 8, MinBefore: 9, Members: []string{"n1"}, Lease: &LeaseBound{Drift: 10}, Troubled: true,
+		Restart: 7, MinOps: 8, MinBefore: 9, Members: []string{"n1"}, Lease: &register.LeaseBound{Drift: 10}, Troubled: true,
 		Simulated: true, SelfContained: true,
 		Continued: true, ExpectedErrors: []string{"busy"},
 		Servers: map[history.F][]string{history.Read: {"n1"}}, Start: 11,

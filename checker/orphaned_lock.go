@@ -12,14 +12,14 @@ import (
 )
 
 // doubtLockOutages makes outages inconclusive if an orphaned lock may explain them.
-func doubtLockOutages(e Evidence, reasons []Reason) []Reason {
+func doubtLockOutages(e record.Evidence, reasons []record.Reason) []record.Reason {
 	if !slices.ContainsFunc(reasons, mayWaitForLock) {
 		return reasons
 	}
 	lock := orphanedLock(e)
 	for i, r := range reasons {
 		if lock != "" && mayWaitForLock(r) {
-			reasons[i] = Reason{Verdict: Inconclusive, Checker: r.Checker, Doubt: doubt.OrphanedLock,
+			reasons[i] = record.Reason{Verdict: record.Inconclusive, Checker: r.Checker, Doubt: doubt.OrphanedLock,
 				Text: fmt.Sprintf("%s However, a client may "+
 					"have left %s locked, and a lock without fencing tokens need not expire.", r.Text, lock)}
 		}
@@ -27,15 +27,16 @@ func doubtLockOutages(e Evidence, reasons []Reason) []Reason {
 	return reasons
 }
 
-func mayWaitForLock(r Reason) bool {
-	return r.Verdict == Unavailable && r.Anomaly != nil && slices.Contains([]record.AnomalyKind{record.AnomalyOutage,
-		record.AnomalyOperationOutage, record.AnomalyNodeOutage, record.AnomalyNoProgress,
-		record.AnomalyUnexpiredLease}, r.Anomaly.Kind)
+func mayWaitForLock(r record.Reason) bool {
+	return r.Verdict == record.Unavailable && r.Anomaly != nil &&
+		slices.Contains([]record.AnomalyKind{record.AnomalyOutage,
+			record.AnomalyOperationOutage, record.AnomalyNodeOutage, record.AnomalyNoProgress,
+			record.AnomalyUnexpiredLease}, r.Anomaly.Kind)
 }
 
 // orphanedLock returns a lock without fencing tokens that was still held at the end, and whose holder may have failed
 // to release it or never learned that it had it. It returns "" if there is none.
-func orphanedLock(e Evidence) (lock string) {
+func orphanedLock(e record.Evidence) (lock string) {
 	for _, key := range record.Keys(e) {
 		held, holders := false, 0
 		for _, op := range key.Ops {

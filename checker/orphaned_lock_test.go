@@ -7,12 +7,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/internal/checkertest"
+	"coup/checker/record"
 	"coup/history"
 )
 
 func TestOnlyALockWithTokensMustExpire(t *testing.T) {
-	for result, want := range map[history.Value]Verdict{history.Int(7): Unavailable, history.Text("9f31"): Inconclusive} {
-		e := Evidence{Timeline: Timeline{Load: 1, Quiet: checkertest.At(30_000), Final: checkertest.At(35_000),
+	for result, want := range map[history.Value]record.Verdict{history.Int(7): record.Unavailable,
+		history.Text("9f31"): record.Inconclusive} {
+		e := record.Evidence{Timeline: record.Timeline{Load: 1, Quiet: checkertest.At(30_000), Final: checkertest.At(35_000),
 			End: checkertest.At(40_000)},
 			Ops: []history.Op{checkertest.Operation(0, 1, 2, history.Acquire, nil, result, history.OK)}}
 		for ms := 1000; ms < 40_000; ms += 1000 {
@@ -22,6 +24,6 @@ func TestOnlyALockWithTokensMustExpire(t *testing.T) {
 		}
 		report := Judge(t.Context(), e, Options{Model: "lock", AllowNoFaults: true})
 		require.Equal(t, want, report.Verdict, result)
-		require.Equal(t, want == Inconclusive, slices.Contains(report.Scope.Notes, noteNoTokens), result)
+		require.Equal(t, want == record.Inconclusive, slices.Contains(report.Scope.Notes, noteNoTokens), result)
 	}
 }

@@ -13,9 +13,10 @@ import (
 )
 
 // quoteErrors adds to each outage the error that clients got most often during it.
-func (r *Report) quoteErrors(evidence Evidence) {
+func (r *Report) quoteErrors(evidence record.Evidence) {
 	for i, reason := range r.Reasons {
-		if reason.Verdict != Unavailable || reason.More > 0 || reason.Checker == NameCrashPoints { // on another cluster
+		onAnotherCluster := reason.Checker == NameCrashPoints
+		if reason.Verdict != record.Unavailable || reason.More > 0 || onAnotherCluster {
 			continue
 		}
 		if e := mostFrequentError(evidence.Ops, cmp.Or(reason.Anomaly, &record.Anomaly{})); e.Count > 0 {
@@ -49,4 +50,4 @@ func mostFrequentError(ops []history.Op, outage *record.Anomaly) startup.Error {
 	return errors.MostFrequent()
 }
 
-func isSetupError(r Reason) bool { return r.Checker == startup.Name }
+func isSetupError(r record.Reason) bool { return r.Checker == startup.Name }

@@ -20,7 +20,8 @@ func TestAnOutageQuotesItsOwnError(t *testing.T) {
 	ops[3].Outcome, ops[6].Node = history.OK, "n2"
 	for outage, want := range map[*record.Anomaly]string{nil: "full: disk", {Since: 4}: "full: disk",
 		{Since: 1, At: 4}: "earlier", {Since: 1, Nodes: []string{"n2"}}: "other"} {
-		evidence := Evidence{Ops: ops, Findings: []Reason{{Verdict: Unavailable, Checker: "run", Anomaly: outage}}}
+		evidence := record.Evidence{Ops: ops,
+			Findings: []record.Reason{{Verdict: record.Unavailable, Checker: "run", Anomaly: outage}}}
 		require.Contains(t, Conclude(evidence, Findings{}, Options{}).Reasons[0].Details[0], want)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -29,7 +30,7 @@ func TestProcessOrderWithCoarseTimes(t *testing.T) {
 	require.Equal(t, events[last].Time, events[last-8].Time)
 	events[last].Value = history.Int(12_997) // a value that has since been overwritten twice
 	events[last-1].Process, events[last].Process = 3, 3
-	require.Equal(t, Pass, check().Verdict, "it may have been read before that")
+	require.Equal(t, record.Pass, check().Verdict, "it may have been read before that")
 	events[last-1].Process, events[last].Process = 1, 1
-	require.Equal(t, Violation, check().Verdict, "by the very process that read it")
+	require.Equal(t, record.Violation, check().Verdict, "by the very process that read it")
 }

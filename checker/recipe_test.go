@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/progress"
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -26,18 +28,19 @@ func TestSteps(t *testing.T) {
 	ok(20*second, 30*second, 100*time.Millisecond, time.Millisecond) // the second step
 	ops = append(ops, history.Op{F: history.Read, Key: "k", Outcome: history.Fail,
 		Invoke: 25 * second, Return: 26 * second})
-	evidence := Evidence{
-		Ops: ops, Stalls: []Span{{From: 12*second + 200*time.Millisecond, To: 12*second + 500*time.Millisecond},
+	evidence := record.Evidence{
+		Ops: ops, Stalls: []record.Span{{From: 12*second + 200*time.Millisecond, To: 12*second + 500*time.Millisecond},
 			{From: 18 * second, To: 19 * second}},
-		Timeline: Timeline{Load: second, Quiet: 30 * second},
-		Faults: []Fault{
-			{Name: "a", Attempt: Installed, Healing: Healed, Begun: 10 * second, From: 10*second + 300*time.Millisecond,
-				To: 11 * second, Cleared: 11*second + 200*time.Millisecond},
-			{Name: "b", Attempt: Indeterminate, Healing: Healed, Begun: 20 * second, From: 21 * second,
+		Timeline: record.Timeline{Load: second, Quiet: 30 * second},
+		Faults: []record.Fault{
+			{Name: "a", Attempt: record.Installed, Healing: record.Healed, Begun: 10 * second,
+				From: 10*second + 300*time.Millisecond,
+				To:   11 * second, Cleared: 11*second + 200*time.Millisecond},
+			{Name: "b", Attempt: record.Indeterminate, Healing: record.Healed, Begun: 20 * second, From: 21 * second,
 				To: 22 * second, Cleared: 23 * second},
 		},
 	}
-	steps := Steps(evidence)
+	steps := progress.Steps(evidence)
 	require.Len(t, steps, 2)
 	a, b := steps[0], steps[1]
 	require.Equal(t, 500*time.Millisecond, a.Took)
@@ -49,16 +52,17 @@ func TestSteps(t *testing.T) {
 	require.Equal(t, 100*time.Millisecond, b.Unavailable.Length())
 	require.Equal(t, []int{100, 101}, []int{b.OK, b.Invoked})
 
-	require.Contains(t, Recipe{ElectionTimeout: 205 * time.Millisecond, Steps: steps}.Bound(), "No step caused")
-	strict := Recipe{ElectionTimeout: 204 * time.Millisecond, Steps: steps}
+	require.Contains(t, progress.Recipe{ElectionTimeout: 205 * time.Millisecond, Steps: steps}.Bound(), "No step caused")
+	strict := progress.Recipe{ElectionTimeout: 204 * time.Millisecond, Steps: steps}
 	require.Contains(t, strict.Bound(), "1 of 2 steps caused")
 	require.Equal(t, []string{"a", "0.50s", "710ms, TOO LONG", "300ms", "930/930", "2.0ms", "5.0ms"}, strict.Table()[1])
 	require.Equal(t, []string{"b", "not done", "100ms", "0ms", "100/101", "2.0ms", "1.0ms"}, strict.Table()[2])
 
 	evidence.Timeline.Final, evidence.Timeline.End = 31*second, 32*second
-	for timeout, want := range map[time.Duration]Verdict{0: Inconclusive, 205 * time.Millisecond: Inconclusive,
-		204 * time.Millisecond: Unavailable} {
-		report := Conclude(evidence, Findings{}, Options{Recipe: &Recipe{Name: "r", ElectionTimeout: timeout}})
+	for timeout, want := range map[time.Duration]record.Verdict{0: record.Inconclusive,
+		205 * time.Millisecond: record.Inconclusive,
+		204 * time.Millisecond: record.Unavailable} {
+		report := Conclude(evidence, Findings{}, Options{Recipe: &progress.Recipe{Name: "r", ElectionTimeout: timeout}})
 		require.Equal(t, want, report.Verdict, "two election time-outs of %v", timeout)
 		require.Equal(t, steps, report.Recipe.Steps)
 	}

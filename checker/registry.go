@@ -15,13 +15,13 @@ import (
 )
 
 // checkObjects checks the objects that are not registers. It returns nil if the run has none.
-func checkObjects(ctx context.Context, j checkState) *Finding {
+func checkObjects(ctx context.Context, j checkState) *record.Finding {
 	if j.kinds == nil {
 		return nil
 	}
 	m, err := model.Find(j.options.Model)
 	if err != nil {
-		return &Finding{Unknown: []string{notChecked(err)}}
+		return &record.Finding{Unknown: []string{notChecked(err)}}
 	}
 	m = m.WithLimits(ctx, j.options.forRegister())
 	ops := j.kinds[m.Name]
@@ -34,8 +34,8 @@ func checkObjects(ctx context.Context, j checkState) *Finding {
 func notChecked(err error) string { return fmt.Sprintf("No operation was checked: %v.", err) }
 
 // checkVotes runs Votes and, if the nodes report every vote, also checks elections.
-func checkVotes(j checkState) Finding {
-	found := Votes(j.evidence.Observations)
+func checkVotes(j checkState) record.Finding {
+	found := raftstate.Votes(j.evidence.Observations)
 	if j.options.reportsRaftState() {
 		raftstate.CheckElections(&found, j.evidence, j.options.forRaftState())
 	}
@@ -53,48 +53,50 @@ var checkers = []row{
 		applies: func(j checkState) bool {
 			return j.findings.Objects == nil && j.findings.consistency == nil || j.findings.Linearizability.Keys > 0
 		},
-		conclude: func(j checkState) (string, []Reason) { return register.Conclude(j.findings.Linearizability) },
-		finding:  func(j checkState) *Finding { return &Finding{Skipped: j.findings.Linearizability.Ops == 0} },
+		conclude: func(j checkState) (string, []record.Reason) { return register.Conclude(j.findings.Linearizability) },
+		finding: func(j checkState) *record.Finding {
+			return &record.Finding{Skipped: j.findings.Linearizability.Ops == 0}
+		},
 	},
 	{
 		name:     NameObjects,
 		check:    func(ctx context.Context, j *checkState) { j.findings.Objects = checkObjects(ctx, *j) },
 		applies:  func(j checkState) bool { return j.findings.Objects != nil },
-		conclude: func(j checkState) (string, []Reason) { return record.Conclude(*j.findings.Objects) },
-		finding:  func(j checkState) *Finding { return j.findings.Objects },
+		conclude: func(j checkState) (string, []record.Reason) { return record.Conclude(*j.findings.Objects) },
+		finding:  func(j checkState) *record.Finding { return j.findings.Objects },
 	},
 	consistencyRow,
 	responsesRow,
 	{
 		name:     NameDurability,
 		applies:  func(j checkState) bool { return len(j.evidence.Looks) > 0 },
-		conclude: func(j checkState) (string, []Reason) { return record.Conclude(j.durability()) },
+		conclude: func(j checkState) (string, []record.Reason) { return record.Conclude(j.durability()) },
 	},
 	membershipRow,
-	finding(NameLeaders, func(j *checkState) { j.findings.Leaders = Leaders(j.evidence) },
-		func(f Findings) *Finding { return &f.Leaders }),
+	finding(NameLeaders, func(j *checkState) { j.findings.Leaders = raftstate.Leaders(j.evidence) },
+		func(f Findings) *record.Finding { return &f.Leaders }),
 	finding(NameVotes, func(j *checkState) { j.findings.Votes = checkVotes(*j) },
-		func(f Findings) *Finding { return &f.Votes }),
+		func(f Findings) *record.Finding { return &f.Votes }),
 	finding(NameIndexes, func(j *checkState) {
 		if j.options.reportsRaftState() { // otherwise the nodes' indexes are not comparable
 			found := Indexes(j.evidence, j.options)
 			j.findings.Indexes = &found
 		}
-	}, func(f Findings) *Finding { return f.Indexes }),
+	}, func(f Findings) *record.Finding { return f.Indexes }),
 	finding(NameRevisions, func(j *checkState) {
 		if g := j.options.guarantee(); g.Weak() {
 			j.findings.Revisions = weakRevisions(j.strict.Ops, g, j.circumstances())
 		} else {
-			j.findings.Revisions = Revisions(j.strict.Ops)
+			j.findings.Revisions = raftstate.Revisions(j.strict.Ops)
 		}
-	}, func(f Findings) *Finding { return &f.Revisions }),
-	finding(NameStates, func(j *checkState) { j.findings.States = States(j.evidence.Observations) },
-		func(f Findings) *Finding { return &f.States }),
+	}, func(f Findings) *record.Finding { return &f.Revisions }),
+	finding(NameStates, func(j *checkState) { j.findings.States = raftstate.States(j.evidence.Observations) },
+		func(f Findings) *record.Finding { return &f.States }),
 	{
 		name:     NameActions,
 		applies:  func(j checkState) bool { return j.evidence.Actions != nil },
-		conclude: func(j checkState) (string, []Reason) { return record.Conclude(*j.evidence.Actions) },
-		finding:  func(j checkState) *Finding { return j.evidence.Actions },
+		conclude: func(j checkState) (string, []record.Reason) { return record.Conclude(*j.evidence.Actions) },
+		finding:  func(j checkState) *record.Finding { return j.evidence.Actions },
 	},
 	{
 		name: NameLeaseReads,
@@ -109,14 +111,14 @@ var checkers = []row{
 		name:     NameAvailability,
 		check:    func(_ context.Context, j *checkState) { j.findings.Availability = Availability(j.evidence, j.options) },
 		conclude: concludeAvailability,
-		finding:  func(j checkState) *Finding { return &j.findings.Availability },
+		finding:  func(j checkState) *record.Finding { return &j.findings.Availability },
 	},
 	{name: NameRecipe, applies: func(j checkState) bool { return j.options.Recipe != nil }, conclude: concludeRecipe},
 	{
 		name:     NameCoverage,
 		check:    func(_ context.Context, j *checkState) { j.findings.Coverage = Cover(j.evidence, j.options) },
 		conclude: concludeCoverage,
-		finding:  func(j checkState) *Finding { return &Finding{Skipped: endedEarly(j.evidence)} },
+		finding:  func(j checkState) *record.Finding { return &record.Finding{Skipped: endedEarly(j.evidence)} },
 	},
 	{name: NameHarness, conclude: concludeHarness},
 	{name: NameBreaches, applies: func(j checkState) bool { return len(breaches(j.evidence.Faults)) > 0 },
@@ -126,43 +128,43 @@ var checkers = []row{
 // A row describes one checker.
 type row struct {
 	name     string
-	check    func(context.Context, *checkState)                  // stores its findings; nil if conclude needs only the evidence
-	applies  func(checkState) bool                               // whether it applies to the run; nil means always
-	conclude func(checkState) (summary string, reasons []Reason) // what it checked, and why it does not pass
-	finding  func(checkState) *Finding                           // source of its Notes and Skipped; nil if it has neither
+	check    func(context.Context, *checkState)                         // stores its findings; nil if conclude needs only the evidence
+	applies  func(checkState) bool                                      // whether it applies to the run; nil means always
+	conclude func(checkState) (summary string, reasons []record.Reason) // what it checked, and why it does not pass
+	finding  func(checkState) *record.Finding                           // source of its Notes and Skipped; nil if it has neither
 }
 
 // checkState is the state that the checkers of a run share.
 type checkState struct {
-	evidence Evidence
+	evidence record.Evidence
 	findings Findings
 	options  Options
 	report   *Report // for results that the report shows besides summary and reasons
 
-	strict    Evidence                // the evidence without the reads that need not be linearizable
+	strict    record.Evidence         // the evidence without the reads that need not be linearizable
 	excused   []history.Op            // those reads
-	registers Evidence                // the part of strict that concerns registers
+	registers record.Evidence         // the part of strict that concerns registers
 	kinds     map[string][]history.Op // the operations of strict by model; nil if all are on registers
 }
 
 // finding returns the row for a checker that produces a Finding. of returns that Finding, or nil if the checker does
 // not apply to the run.
-func finding(name string, check func(*checkState), of func(Findings) *Finding) row {
+func finding(name string, check func(*checkState), of func(Findings) *record.Finding) row {
 	return row{
 		name:     name,
 		check:    func(_ context.Context, j *checkState) { check(j) },
 		applies:  func(j checkState) bool { return of(j.findings) != nil },
-		conclude: func(j checkState) (string, []Reason) { return record.Conclude(*of(j.findings)) },
-		finding:  func(j checkState) *Finding { return of(j.findings) },
+		conclude: func(j checkState) (string, []record.Reason) { return record.Conclude(*of(j.findings)) },
+		finding:  func(j checkState) *record.Finding { return of(j.findings) },
 	}
 }
 
-func concludeLeaseReads(j checkState) (string, []Reason) {
+func concludeLeaseReads(j checkState) (string, []record.Reason) {
 	j.report.LeaseReads = &j.findings.LeaseReads
 	return register.ConcludeLeaseReads(j.findings.LeaseReads)
 }
 
-func concludeAvailability(j checkState) (string, []Reason) {
+func concludeAvailability(j checkState) (string, []record.Reason) {
 	j.report.Scope.Refusals = j.findings.Availability.Refusals
 	if j.evidence.Timeline.End == 0 && !j.evidence.UnderWay {
 		return j.findings.Availability.Summary, progress.OutagesSoFar(j.evidence, j.options.forProgress())
@@ -171,18 +173,18 @@ func concludeAvailability(j checkState) (string, []Reason) {
 		return j.findings.Availability.Summary, nil
 	}
 	found := j.findings.Availability
-	return found.Summary, append(record.TimedReasons(Unavailable, found), record.UnknownReasons(found)...)
+	return found.Summary, append(record.TimedReasons(record.Unavailable, found), record.UnknownReasons(found)...)
 }
 
-func concludeRecipe(j checkState) (string, []Reason) {
+func concludeRecipe(j checkState) (string, []record.Reason) {
 	recipe := *j.options.Recipe
-	recipe.Steps = Steps(j.evidence)
+	recipe.Steps = progress.Steps(j.evidence)
 	j.report.Recipe = &recipe
 	return recipe.Bound(), append(record.Limit(confirmedSteps(j.evidence, recipe)),
 		record.Doubted(doubt.OftenStalled, progress.ExcusedSteps(j.evidence, recipe))...)
 }
 
-func concludeBreaches(j checkState) (string, []Reason) {
+func concludeBreaches(j checkState) (string, []record.Reason) {
 	broken := breaches(j.evidence.Faults)
 	return fmt.Sprintf("A node did something forbidden during %s.", format.Of(len(broken), "fault")),
 		record.Limit(broken)

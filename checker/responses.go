@@ -25,10 +25,10 @@ var responsesRow = row{
 		found := j.impossible()
 		return len(found.Broken)+len(found.Unknown) > 0
 	},
-	conclude: func(j checkState) (string, []Reason) { return record.Conclude(j.impossible()) },
+	conclude: func(j checkState) (string, []record.Reason) { return record.Conclude(j.impossible()) },
 }
 
-func (j checkState) impossible() Finding {
+func (j checkState) impossible() record.Finding {
 	found := impossibleResponses(j.evidence.Ops, map[string][]history.Op{j.options.Model: j.evidence.Ops},
 		j.evidence.Faults...)
 	if n := addImpossibleStatus(&found, j.evidence); n > 0 {
@@ -39,24 +39,24 @@ func (j checkState) impossible() Finding {
 
 // addImpossibleStatus adds the impossible responses to status requests, and returns how many nodes gave one. These
 // requests also probe nodes that are not set up yet, so such a response proves a bug only from a node that was ready.
-func addImpossibleStatus(found *Finding, e Evidence) (nodes int) {
-	ready, reported := map[string]bool{}, map[string]Verdict{}
+func addImpossibleStatus(found *record.Finding, e record.Evidence) (nodes int) {
+	ready, reported := map[string]bool{}, map[string]record.Verdict{}
 	for _, o := range e.Observations {
 		why, is := strings.CutPrefix(o.Error, history.ErrorImpossible+": ")
 		wasReady := ready[o.Node]
 		ready[o.Node] = o.Error == ""
-		if !is || e.Timeline.Load == 0 || o.Asked < e.Timeline.Load || reported[o.Node] == Violation {
+		if !is || e.Timeline.Load == 0 || o.Asked < e.Timeline.Load || reported[o.Node] == record.Violation {
 			continue
 		}
 		text := fmt.Sprintf("A status request to %s at %s got a response that no correct system could give: %s.", o.Node,
 			hist.Time(o.Time), strings.TrimSuffix(why, "."))
 		// A fault may restart a node between two requests.
-		if wasReady && len(record.ActiveDuring(e.Faults, Span{From: o.Asked - excuses.ResumeTime, To: o.Time})) == 0 {
-			reported[o.Node] = Violation
+		if wasReady && len(record.ActiveDuring(e.Faults, record.Span{From: o.Asked - excuses.ResumeTime, To: o.Time})) == 0 {
+			reported[o.Node] = record.Violation
 			found.Add(record.Anomaly{Kind: record.AnomalyImpossible, Nodes: []string{o.Node}, At: o.Time, Message: why},
 				"%s", text)
 		} else if reported[o.Node] == "" {
-			reported[o.Node] = Inconclusive
+			reported[o.Node] = record.Inconclusive
 			record.AddDoubt(found, doubt.StartingStatus,
 				text+" If a node may respond like this while it starts or joins, make "+
 					"the client report an ordinary failure.")
@@ -68,7 +68,8 @@ func addImpossibleStatus(found *Finding, e Evidence) (nodes int) {
 // impossibleResponses finds the responses that a client reported as impossible, and the results whose type does not fit
 // their model. kinds holds the operations by model. The other checkers would ignore the former like any failed request,
 // and may take the latter for an empty result.
-func impossibleResponses(ops []history.Op, kinds map[string][]history.Op, faults ...record.Fault) (found Finding) {
+func impossibleResponses(ops []history.Op, kinds map[string][]history.Op,
+	faults ...record.Fault) (found record.Finding) {
 	type response struct {
 		op *history.Op
 		sqlspec.Finding
@@ -102,7 +103,7 @@ func impossibleResponses(ops []history.Op, kinds map[string][]history.Op, faults
 	slices.SortStableFunc(all, func(a, b response) int { return int(a.op.Index - b.op.Index) })
 	for _, r := range all {
 		at := r.op.Return
-		if at == Never {
+		if at == record.Never {
 			at = r.op.Invoke
 		}
 		if r.Damage {
@@ -134,7 +135,7 @@ func impossibleResponses(ops []history.Op, kinds map[string][]history.Op, faults
 // node, because replicas copy files. Only an audit reads all data.
 func damagingFault(faults []record.Fault, ops []history.Op, at time.Duration) string {
 	rule := excuses.DamageRule{Verified: func(node string, loss record.Fault) time.Duration {
-		audited := Never
+		audited := record.Never
 		for _, op := range ops {
 			if op.Class == sqlspec.Audit && op.Outcome == history.OK && op.Node == node && op.Invoke > loss.From {
 				audited = min(audited, op.Return)

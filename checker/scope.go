@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"coup/checker/internal/hist"
+	"coup/checker/model"
 	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/history"
@@ -33,8 +34,8 @@ func writtenSize(v history.Value) int {
 }
 
 // historyScope returns the part of the scope that follows from the history alone.
-func (r *Report) historyScope() *Scope {
-	s := &Scope{Keys: r.Linearizability.Keys, PorcupineKeys: r.Linearizability.Porcupine}
+func (r *Report) historyScope() *record.Scope {
+	s := &record.Scope{Keys: r.Linearizability.Keys, PorcupineKeys: r.Linearizability.Porcupine}
 	s.PorcupineOps = r.Linearizability.PorcupineOps
 	s.SuspectKeys = len(r.Linearizability.Suspect)
 	s.LinearizableOps = r.Linearizability.Ops
@@ -54,18 +55,18 @@ func (r *Report) historyScope() *Scope {
 var faultClasses = []struct {
 	name       string
 	background []string
-	shown      func(Fault) bool
+	shown      func(record.Fault) bool
 }{
-	{"network", []string{"messages", "eclipses"}, func(f Fault) bool { return len(f.Cut) > 0 }},
-	{"process", []string{"crashes", "pauses"}, func(f Fault) bool { return len(f.Halted)+len(f.Restarted) > 0 }},
-	{"disk", []string{"disk"}, func(f Fault) bool { return len(f.CrashHits) > 0 }},
-	{"clock", []string{"clocks"}, func(f Fault) bool { return len(f.Clocks) > 0 }},
-	{"membership", []string{"membership"}, func(Fault) bool { return false }},
+	{"network", []string{"messages", "eclipses"}, func(f record.Fault) bool { return len(f.Cut) > 0 }},
+	{"process", []string{"crashes", "pauses"}, func(f record.Fault) bool { return len(f.Halted)+len(f.Restarted) > 0 }},
+	{"disk", []string{"disk"}, func(f record.Fault) bool { return len(f.CrashHits) > 0 }},
+	{"clock", []string{"clocks"}, func(f record.Fault) bool { return len(f.Clocks) > 0 }},
+	{"membership", []string{"membership"}, func(record.Fault) bool { return false }},
 }
 
 // testedClass returns the class that a fault tests by belonging to it, or "" if it lacks the effect of that class. A
 // disturbed connection leaves every link intact, and a list of members is only what the client program says.
-func testedClass(f Fault) string {
+func testedClass(f record.Fault) string {
 	if f.Class == "network" && f.Connections || f.Class == "membership" && !f.QuorumProven {
 		return ""
 	}
@@ -73,10 +74,10 @@ func testedClass(f Fault) string {
 }
 
 // firstStart has the effects of a fault that hit a first start, which the checkers know only by its name.
-var firstStart = Fault{Halted: []string{"a node"}, CrashHits: []record.CrashHit{{}}}
+var firstStart = record.Fault{Halted: []string{"a node"}, CrashHits: []record.CrashHit{{}}}
 
 // runScope returns the scope of a run, apart from what individual checkers add.
-func (r *Report) runScope(evidence Evidence, options Options) *Scope {
+func (r *Report) runScope(evidence record.Evidence, options Options) *record.Scope {
 	s, known := r.historyScope(), evidence.Scope
 	s.Operations = slices.DeleteFunc(s.Operations, func(f history.F) bool {
 		return !slices.ContainsFunc(evidence.Ops, func(op history.Op) bool { return op.F == f && hist.HadEffect(&op) })
@@ -95,12 +96,12 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 		if count.Installed > 0 {
 			s.Injected = append(s.Injected, count.Fault)
 		} else if len(count.Reasons) > 0 {
-			record.AddSkipped(s, SkippedFault{Fault: count.Fault, Attempted: true,
+			record.AddSkipped(s, record.SkippedFault{Fault: count.Fault, Attempted: true,
 				Reason: "planned, but not proven active: at " + count.Reasons[len(count.Reasons)-1]})
 		} else if count.Planned == 0 {
-			record.AddSkipped(s, SkippedFault{Fault: count.Fault, Reason: "not reached in the time available"})
+			record.AddSkipped(s, record.SkippedFault{Fault: count.Fault, Reason: "not reached in the time available"})
 		} else {
-			record.AddSkipped(s, SkippedFault{Fault: count.Fault, Reason: "planned, but the run ended first"})
+			record.AddSkipped(s, record.SkippedFault{Fault: count.Fault, Reason: "planned, but the run ended first"})
 		}
 	}
 	for _, skipped := range known.Skipped {
@@ -108,15 +109,15 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 	}
 	faults := progress.WithUntestedFaults(evidence, options.forProgress()).Faults
 	for _, f := range faults {
-		if f.Did != "" && f.Attempt == Installed && f.Missed == "" {
+		if f.Did != "" && f.Attempt == record.Installed && f.Missed == "" {
 			record.AddUnknownRoles(s, f.Name, f.Targets)
 			s.Note("The nodes do not report their roles. A fault for the leader is known to have hit it only if it hit " +
 				"every node.")
 		}
 	}
 	for _, class := range faultClasses {
-		injected := func(f Fault) bool {
-			return f.Attempt == Installed && f.Missed == "" && (testedClass(f) == class.name || class.shown(f))
+		injected := func(f record.Fault) bool {
+			return f.Attempt == record.Installed && f.Missed == "" && (testedClass(f) == class.name || class.shown(f))
 		}
 		if !slices.ContainsFunc(faults, injected) && len(record.Intersection(class.background, s.Background)) == 0 &&
 			!(class.shown(firstStart) && len(known.Injected) > 0) {
@@ -125,7 +126,7 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 	}
 	for _, f := range faults {
 		switch {
-		case f.Attempt != Installed || testedClass(f) == f.Class:
+		case f.Attempt != record.Installed || testedClass(f) == f.Class:
 		case f.Class == "membership":
 			s.Note("Some membership changes were confirmed only by the list of members. Their effect on the quorum was " +
 				"not tested, so they do not count as a test of membership faults.")
@@ -146,7 +147,7 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 		slices.Contains(s.Operations, history.Txn) {
 		s.Note(fmt.Sprintf("Transactions were checked against %s, not strict serializability.", options.Isolation))
 	}
-	if guarantee.For(options.Consistency, Register).Weak() && !options.guarantee().Weak() {
+	if guarantee.For(options.Consistency, model.Register).Weak() && !options.guarantee().Weak() {
 		record.Warn(s, "The declared consistency applies only to registers and sets, so it did not weaken the checks "+
 			"of this workload.")
 	}
@@ -172,7 +173,7 @@ func (r *Report) runScope(evidence Evidence, options Options) *Scope {
 }
 
 // countLeaders counts the terms in which a node was seen to lead or, without terms, how often a node took that role.
-func countLeaders(observations []Observation) (elected int) {
+func countLeaders(observations []record.Observation) (elected int) {
 	terms := map[uint64]bool{}
 	leads := map[string]bool{}
 	for _, o := range observations {
@@ -194,11 +195,11 @@ func countLeaders(observations []Observation) (elected int) {
 }
 
 // countMembershipChanges counts the acknowledged requests, and one change for a fault that records only its result.
-func countMembershipChanges(faults []Fault) (changes int) {
+func countMembershipChanges(faults []record.Fault) (changes int) {
 	for _, f := range faults {
 		if f.Membership != nil {
 			changes += countEffectiveRequests(f.Membership)
-		} else if f.Class == "membership" && f.Attempt == Installed && f.Voters != nil {
+		} else if f.Class == "membership" && f.Attempt == record.Installed && f.Voters != nil {
 			changes++
 		}
 	}
@@ -244,7 +245,7 @@ func successfulForms(ops []history.Op) []string {
 
 // markSkipped marks the most recent checker as skipped, unless it reported a problem.
 func (r *Report) markSkipped() {
-	if result := &r.Checkers[len(r.Checkers)-1]; result.Verdict == Pass {
+	if result := &r.Checkers[len(r.Checkers)-1]; result.Verdict == record.Pass {
 		result.Skipped = true
 		r.Scope.SkippedChecks = append(r.Scope.SkippedChecks, result.Name)
 	}

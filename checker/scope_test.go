@@ -7,19 +7,20 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/record"
 	"coup/history"
 	"coup/history/membership"
 )
 
 func TestScopeOfAPass(t *testing.T) {
 	e := passingRun()
-	e.Scope = Scope{Skipped: []SkippedFault{{Fault: "kill-all", Reason: "no time"}},
+	e.Scope = record.Scope{Skipped: []record.SkippedFault{{Fault: "kill-all", Reason: "no time"}},
 		Notes: []string{"Something was waived."}}
 	for i := range e.Faults {
 		e.Faults[i].Class = "network"
 	}
 	r := Check(t.Context(), e, Options{})
-	require.Equal(t, Pass, r.Verdict)
+	require.Equal(t, record.Pass, r.Verdict)
 	require.Contains(t, r.Scope.Injected, e.Faults[0].Name)
 	require.Equal(t, e.Scope.Skipped, r.Scope.Skipped)
 	require.Equal(t, []string{"process", "disk", "clock", "membership"}, r.Scope.UntestedClasses)
@@ -35,7 +36,7 @@ func TestACheckWithNothingToCompareIsSkipped(t *testing.T) {
 	e := passingRun()
 	require.NotContains(t, Check(t.Context(), e, Options{}).Scope.SkippedChecks, NameLeaders)
 	for i, o := range e.Observations {
-		e.Observations[i] = Observation{Asked: o.Asked, Time: o.Time, Node: o.Node, Unsaved: true}
+		e.Observations[i] = record.Observation{Asked: o.Asked, Time: o.Time, Node: o.Node, Unsaved: true}
 	}
 	for i := range e.Ops {
 		e.Ops[i].Revision, e.Ops[i].Term = 0, 0
@@ -52,16 +53,16 @@ func TestACheckWithNothingToCompareIsSkipped(t *testing.T) {
 // Catches a fault class that counts as tested although none of its faults was proven to have an effect.
 func TestOnlyAProvenFaultTestsItsClass(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*Evidence, *Fault)
+		change func(*record.Evidence, *record.Fault)
 		tested bool
 	}{
-		"proven":        {func(*Evidence, *Fault) {}, true},
-		"skipped":       {func(_ *Evidence, f *Fault) { f.Attempt = Skipped }, false},
-		"not proven":    {func(_ *Evidence, f *Fault) { f.Attempt = Indeterminate }, false},
-		"missed":        {func(_ *Evidence, f *Fault) { f.Missed = "hit the wrong node" }, false},
-		"a step failed": {func(_ *Evidence, f *Fault) { f.StepError = "context deadline exceeded" }, false},
-		"only in the background": {func(e *Evidence, f *Fault) {
-			f.Attempt, e.Scope.Background = Skipped, []string{"clocks"}
+		"proven":        {func(*record.Evidence, *record.Fault) {}, true},
+		"skipped":       {func(_ *record.Evidence, f *record.Fault) { f.Attempt = record.Skipped }, false},
+		"not proven":    {func(_ *record.Evidence, f *record.Fault) { f.Attempt = record.Indeterminate }, false},
+		"missed":        {func(_ *record.Evidence, f *record.Fault) { f.Missed = "hit the wrong node" }, false},
+		"a step failed": {func(_ *record.Evidence, f *record.Fault) { f.StepError = "context deadline exceeded" }, false},
+		"only in the background": {func(e *record.Evidence, f *record.Fault) {
+			f.Attempt, e.Scope.Background = record.Skipped, []string{"clocks"}
 		}, true},
 	} {
 		e := passingRun()
@@ -82,9 +83,9 @@ func TestAFaultTestsEveryClassWhoseEffectItShowed(t *testing.T) {
 	require.Equal(t, []string{"network", "process", "disk", "clock", "membership"}, untested())
 	e.Scope.Injected = []string{"crash-point"}
 	require.Equal(t, []string{"network", "clock", "membership"}, untested(), "it hit a first start")
-	e.Scope.Injected, e.Faults[0].CrashHits = nil, []CrashHit{{Node: "n1", Point: "fsync log"}}
+	e.Scope.Injected, e.Faults[0].CrashHits = nil, []record.CrashHit{{Node: "n1", Point: "fsync log"}}
 	require.Equal(t, []string{"network", "process", "clock", "membership"}, untested(), "it only failed a call")
-	e.Faults[0].Halted, e.Faults[1].Cut = []string{"n1"}, []Link{{From: "n1", To: "n2"}}
+	e.Faults[0].Halted, e.Faults[1].Cut = []string{"n1"}, []record.Link{{From: "n1", To: "n2"}}
 	require.Equal(t, []string{"clock", "membership"}, untested())
 	e.Faults[0].Halted, e.Faults[0].Restarted = nil, []string{"n1"}
 	require.Equal(t, []string{"clock", "membership"}, untested(), "it restarted a node while it was active")
@@ -94,14 +95,14 @@ func TestAFaultTestsEveryClassWhoseEffectItShowed(t *testing.T) {
 // that a client may only have pretended to make.
 func TestAFaultWithoutTheEffectOfItsClassDoesNotTestIt(t *testing.T) {
 	for _, c := range []struct {
-		fault Fault
+		fault record.Fault
 		note  string // empty if the class was tested
 	}{
-		{Fault{Class: "network", Connections: true}, "single connections"},
-		{Fault{Class: "network", Connections: true, Cut: []Link{{From: "n1", To: "n2"}}}, ""},
-		{Fault{Class: "membership"}, "effect on the quorum was not tested"},
-		{Fault{Class: "membership", Connections: true}, "effect on the quorum was not tested"},
-		{Fault{Class: "membership", QuorumProven: true}, ""},
+		{record.Fault{Class: "network", Connections: true}, "single connections"},
+		{record.Fault{Class: "network", Connections: true, Cut: []record.Link{{From: "n1", To: "n2"}}}, ""},
+		{record.Fault{Class: "membership"}, "effect on the quorum was not tested"},
+		{record.Fault{Class: "membership", Connections: true}, "effect on the quorum was not tested"},
+		{record.Fault{Class: "membership", QuorumProven: true}, ""},
 	} {
 		e := passingRun()
 		f := &e.Faults[0]
@@ -115,11 +116,13 @@ func TestAFaultWithoutTheEffectOfItsClassDoesNotTestIt(t *testing.T) {
 }
 
 func TestLeadersAreCountedWithAndWithoutTerms(t *testing.T) {
-	leader := func(node string, term uint64) Observation { return Observation{Node: node, Role: "leader", Term: term} }
-	missed := Observation{Node: "n3", Reigns: []Leadership{{Term: 2}}}
-	require.Equal(t, 3, countLeaders([]Observation{leader("n1", 1), leader("n1", 1), missed, leader("n1", 4)}))
-	silent := Observation{Node: "n1", Error: "timeout"}
-	require.Equal(t, 2, countLeaders([]Observation{leader("n1", 0), silent, leader("n1", 0), leader("n2", 0)}))
+	leader := func(node string, term uint64) record.Observation {
+		return record.Observation{Node: node, Role: "leader", Term: term}
+	}
+	missed := record.Observation{Node: "n3", Reigns: []record.Leadership{{Term: 2}}}
+	require.Equal(t, 3, countLeaders([]record.Observation{leader("n1", 1), leader("n1", 1), missed, leader("n1", 4)}))
+	silent := record.Observation{Node: "n1", Error: "timeout"}
+	require.Equal(t, 2, countLeaders([]record.Observation{leader("n1", 0), silent, leader("n1", 0), leader("n2", 0)}))
 }
 
 func TestARequestWithoutEffectIsNoMembershipChange(t *testing.T) {
@@ -127,5 +130,5 @@ func TestARequestWithoutEffectIsNoMembershipChange(t *testing.T) {
 	for _, op := range []membership.Op{membership.Add, membership.Remove, membership.Remove, membership.Add} {
 		h.Requests = append(h.Requests, membership.Request{Op: op, Member: "n1", Result: membership.OK})
 	}
-	require.Equal(t, 2, countMembershipChanges([]Fault{{Membership: h}}))
+	require.Equal(t, 2, countMembershipChanges([]record.Fault{{Membership: h}}))
 }

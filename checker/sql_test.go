@@ -61,14 +61,14 @@ func TestAReportOfDamageIsNoViolationAfterDamage(t *testing.T) {
 	for name, c := range map[string]struct {
 		why    string
 		faults []record.Fault
-		want   Verdict
+		want   record.Verdict
 	}{
-		"power loss":          {"[damage] ", []record.Fault{powerLoss}, Violation},
-		"modified files":      {"[damage] ", []record.Fault{fault(10, faultspec.FilesModified)}, Inconclusive},
-		"a later fault":       {"[damage] ", []record.Fault{fault(60, faultspec.FilesModified)}, Violation},
-		"a wrong result":      {"", []record.Fault{fault(10, faultspec.FilesModified)}, Violation},
-		"a failed call":       {"[damage] ", []record.Fault{failedCall}, Inconclusive},
-		"recovered from that": {"[damage] ", []record.Fault{failedCall, powerLoss}, Violation},
+		"power loss":          {"[damage] ", []record.Fault{powerLoss}, record.Violation},
+		"modified files":      {"[damage] ", []record.Fault{fault(10, faultspec.FilesModified)}, record.Inconclusive},
+		"a later fault":       {"[damage] ", []record.Fault{fault(60, faultspec.FilesModified)}, record.Violation},
+		"a wrong result":      {"", []record.Fault{fault(10, faultspec.FilesModified)}, record.Violation},
+		"a failed call":       {"[damage] ", []record.Fault{failedCall}, record.Inconclusive},
+		"recovered from that": {"[damage] ", []record.Fault{failedCall, powerLoss}, record.Violation},
 	} {
 		found := impossibleResponses([]history.Op{
 			{Node: "n1", Class: sqlspec.Audit, Outcome: history.OK, Invoke: 30, Return: 31},

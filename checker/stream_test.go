@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -26,14 +27,14 @@ func TestCheckStreamOfALongHistory(t *testing.T) {
 	whole := func() []string { return nil }
 	report, err := CheckStream(t.Context(), scan, whole, Options{})
 	require.NoError(t, err)
-	require.Equal(t, Pass, report.Verdict, report.Reasons)
+	require.Equal(t, record.Pass, report.Verdict, report.Reasons)
 	require.Equal(t, 40_000, report.Linearizability.Ops)
 	require.Equal(t, 40_000, report.Stats.Invoked)
 
 	events[len(events)-1].Value = history.Int(5)
 	report, err = CheckStream(t.Context(), scan, whole, Options{})
 	require.NoError(t, err)
-	require.Equal(t, Violation, report.Verdict)
+	require.Equal(t, record.Violation, report.Verdict)
 	require.Equal(t,
 		"k is not linearizable. Process 2 read 5 at 79.999 s, although process 1's write of 19999 had been acknowledged at 79.997 s.",
 		report.Reasons[0].Text)
@@ -54,7 +55,7 @@ func TestCheckStreamOfALongHistory(t *testing.T) {
 		return scan(take)
 	}, whole, Options{})
 	require.NoError(t, err)
-	require.Equal(t, Violation, report.Verdict, "it was found before somebody interrupted the explanation")
+	require.Equal(t, record.Violation, report.Verdict, "it was found before somebody interrupted the explanation")
 
 	events[60_000].Index = 5
 	_, err = CheckStream(t.Context(), scan, whole, Options{})

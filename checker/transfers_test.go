@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -95,7 +96,7 @@ func TestJepsensBank(t *testing.T) {
 				ops, err := history.Ops(events)
 				require.NoError(t, err)
 				report := CheckHistory(t.Context(), ops, nil, Options{})
-				require.Equal(t, reported == "", report.Verdict == Pass, report.Reasons)
+				require.Equal(t, reported == "", report.Verdict == record.Pass, report.Reasons)
 				if reported != "" {
 					require.Contains(t, fmt.Sprint(report.Reasons), reported)
 				}

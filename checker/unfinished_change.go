@@ -12,38 +12,38 @@ import (
 
 // unfinishedChange returns the reason for a fault whose members could not be restored because the system never finished
 // a membership change, although it went on serving. It returns false if coup or the client may be to blame.
-func unfinishedChange(e Evidence, f Fault, options Options) (Reason, bool) {
-	if f.Healing != NotHealed || f.Abandoned || f.Membership == nil {
-		return Reason{}, false
+func unfinishedChange(e record.Evidence, f record.Fault, options Options) (record.Reason, bool) {
+	if f.Healing != record.NotHealed || f.Abandoned || f.Membership == nil {
+		return record.Reason{}, false
 	}
 	failed := lastFailures(f.Membership.Requests, workingRequests(e.Faults))
 	if len(failed) == 0 {
-		return Reason{}, false
+		return record.Reason{}, false
 	}
 	last := failed[len(failed)-1]
 	limit := max(MaxGap, options.MaxGap)
-	healthy := Span{From: last.Return - limit, To: last.Return}
+	healthy := record.Span{From: last.Return - limit, To: last.Return}
 	if failed[0].Invoke > healthy.From || len(record.ActiveDuring(e.Faults, healthy)) > 1 {
-		return Reason{}, false
+		return record.Reason{}, false
 	}
 	served := slices.ContainsFunc(e.Ops, func(op history.Op) bool {
 		return op.Outcome == history.OK && op.Invoke > failed[0].Invoke && hist.IsChange(&op)
 	})
 	if !served {
-		return Reason{}, false
+		return record.Reason{}, false
 	}
-	anomaly := Anomaly{Kind: record.AnomalyUnfinishedChange, Since: failed[0].Invoke}
-	reason := anomaly.Reason(Unavailable, "No membership change finished from %s to %s, although the cluster "+
+	anomaly := record.Anomaly{Kind: record.AnomalyUnfinishedChange, Since: failed[0].Invoke}
+	reason := anomaly.Reason(record.Unavailable, "No membership change finished from %s to %s, although the cluster "+
 		"acknowledged writes. The last request was %s (%s).", hist.Time(anomaly.Since), hist.Time(last.Return),
 		last.Title(), last.Outcome())
-	if excuse := record.StallExcuse(e, Span{From: anomaly.Since, To: last.Return}); excuse != "" {
-		return Reason{Verdict: Inconclusive, Doubt: doubt.Stalled, Text: reason.Text + " However, " + excuse}, true
+	if excuse := record.StallExcuse(e, record.Span{From: anomaly.Since, To: last.Return}); excuse != "" {
+		return record.Reason{Verdict: record.Inconclusive, Doubt: doubt.Stalled, Text: reason.Text + " However, " + excuse}, true
 	}
-	return unlessStarved(reason, e, Span{From: anomaly.Since, To: last.Return}, limit), true
+	return unlessStarved(reason, e, record.Span{From: anomaly.Since, To: last.Return}, limit), true
 }
 
 // workingRequests returns the kinds of request that the system has acknowledged in any fault.
-func workingRequests(faults []Fault) map[membership.Op]bool {
+func workingRequests(faults []record.Fault) map[membership.Op]bool {
 	worked := map[membership.Op]bool{membership.List: true} // a fault begins with a listing
 	for _, f := range faults {
 		if f.Membership == nil {

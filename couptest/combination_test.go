@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/host"
 	"coup/internal/campaign/exactreplay"
 	"coup/nemesis"
@@ -168,10 +168,10 @@ func TestARoundOfTheDefaultRunShowsABugThatNeedsThreeConditions(t *testing.T) {
 		Hold: 4 * time.Second, Writes: 1168, Audit: true, Restart: true, Seed: 41901531}}}
 
 	done := (&sharedStore{snapshotEvery: 60, seedsItself: true}).run(t, quickDefault, 20*time.Second, script...)
-	require.Equal(t, checker.Violation, done.Verdict, "%v", done.Reasons)
+	require.Equal(t, record.Violation, done.Verdict, "%v", done.Reasons)
 
 	done = (&sharedStore{snapshotEvery: 60}).run(t, quickDefault, 20*time.Second, script...)
-	require.Equal(t, checker.Pass, done.Verdict, "%v", done.Reasons)
+	require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
 }
 
 func TestTheDefaultRunNoticesSnapshotsAndAimsAtNoConditions(t *testing.T) {
@@ -187,7 +187,7 @@ func TestTheDefaultRunFindsABugThatNeedsThreeConditions(t *testing.T) {
 	}
 	for seed := range uint64(16) {
 		done := (&sharedStore{snapshotEvery: 60, seedsItself: true, seed: seed}).run(t, quickDefault, 100*time.Second)
-		if done.Verdict == checker.Violation {
+		if done.Verdict == record.Violation {
 			return
 		}
 	}
@@ -198,7 +198,7 @@ func TestASuspectNamesTheConditionsOfACombination(t *testing.T) {
 	// In this variant, the lagging node misses two snapshots, and restarts once.
 	script := combinations(1, "lagging+restarted+snapshotted")
 	done := (&sharedStore{snapshotEvery: 60, seedsItself: true}).run(t, quickDefault, 20*time.Second, script...)
-	require.Equal(t, checker.Violation, done.Verdict, "%v", done.Reasons)
+	require.Equal(t, record.Violation, done.Verdict, "%v", done.Reasons)
 	require.Regexp(t, `in combination\).* was partitioned .* had just restarted.* had made a snapshot`,
 		done.Failures[0].Suspects[0].Text)
 }
@@ -208,17 +208,17 @@ func TestCombinationsReachEveryTripleOfACorrectStore(t *testing.T) {
 	script := combinations(1, "lagging+restarted+snapshotted", "lagging+restarted+held-request",
 		"lagging+snapshotted+held-request", "restarted+snapshotted+held-request")
 	done := (&sharedStore{snapshotEvery: 60}).run(t, quickDefault+",combination", 5*scriptInterval, script...)
-	require.Equal(t, checker.Pass, done.Verdict, "%v", done.Reasons)
+	require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
 	require.Equal(t, []string{"lagging", "restarted", "snapshotted", "held-request"}, done.Scope.Combinations.Conditions)
 	require.Len(t, done.Scope.Combinations.Reached, 6+4)
 }
 
 func TestANamedCombinationNeedsAllOfItsConditions(t *testing.T) {
 	done := (&sharedStore{seedsItself: true}).run(t, "combination=lagging+restarted+snapshotted", 20*time.Second)
-	require.Equal(t, checker.Inconclusive, done.Verdict)
+	require.Equal(t, record.Inconclusive, done.Verdict)
 	require.Contains(t, fmt.Sprint(done.Reasons), "observed only lagging+restarted")
 	require.Equal(t, []string{"lagging+restarted"}, slices.Collect(maps.Keys(done.Scope.Combinations.Reached)))
 
 	done = (&sharedStore{}).run(t, "combination=lagging+restarted", 20*time.Second)
-	require.Equal(t, checker.Pass, done.Verdict, "%v", done.Reasons)
+	require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
 }

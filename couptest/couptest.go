@@ -32,6 +32,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/netns"
 	"coup/internal/campaign/exactreplay"
@@ -140,7 +141,7 @@ func (o outcome) assertPass(t *testing.T) {
 	if o.Error != "" {
 		t.Fatalf("%s (seed %d)", secret.Redact(o.Error), o.Seed)
 	}
-	if o.Verdict == checker.Pass {
+	if o.Verdict == record.Pass {
 		t.Logf("pass after %d operations; report: %s%s", o.Operations, o.Report, describeScope(o.Scope))
 		if o.Untested != "" {
 			t.Cleanup(func() { // skipping now would omit the rest of the test
@@ -156,7 +157,7 @@ func (o outcome) assertPass(t *testing.T) {
 }
 
 // describeReasons returns the reasons and their waivers, as complete lines.
-func describeReasons(reasons []checker.Reason) (text string) {
+func describeReasons(reasons []record.Reason) (text string) {
 	for _, reason := range reasons {
 		text += fmt.Sprintf("  %s: %s: %s\n", reason.Verdict, reason.Checker, reason.Text)
 	}
@@ -178,7 +179,7 @@ func describeFailures(failures []checker.Failure) (text string) {
 }
 
 // describeScope returns the scope of a verdict as lines, each of which follows a line break.
-func describeScope(s *checker.Scope) (text string) {
+func describeScope(s *record.Scope) (text string) {
 	for _, line := range report.ScopeLines(s, true) {
 		if line.Label == "injected" { // by name, because a test that passes may keep no report
 			line = report.ScopeLines(s, false)[0]

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/host"
 	"coup/internal/campaign/exactreplay"
@@ -146,12 +147,12 @@ func simulateCrashes(t *testing.T, s *compactingStore, faults string,
 func TestTheCrashPointSearchFindsWhatRandomKillsMiss(t *testing.T) {
 	buggy := &compactingStore{removesFirst: true}
 	done, text := simulateCrashes(t, buggy, "kill-all", time.Minute)
-	require.Equal(t, checker.Pass, done.Verdict, text)
+	require.Equal(t, record.Pass, done.Verdict, text)
 	done, text = simulateCrashes(t, &compactingStore{}, "crash-point", 90*time.Second)
-	require.Equal(t, checker.Pass, done.Verdict, text)
+	require.Equal(t, record.Pass, done.Verdict, text)
 
 	done, text = simulateCrashes(t, buggy, "crash-point=load", 90*time.Second)
-	require.Equal(t, checker.Violation, done.Verdict, text)
+	require.Equal(t, record.Violation, done.Verdict, text)
 	verdict, err := rundir.LoadVerdict(filepath.Dir(done.Report))
 	require.NoError(t, err)
 	require.Contains(t, verdict.DistinctFailures[0].Suspects[0].Text, "n1 ")
@@ -174,7 +175,7 @@ func TestTheCrashPointSearchFindsWhatRandomKillsMiss(t *testing.T) {
 		return p.CrashHits.Install == events[i].CrashPoint || p.CrashHits.Recovery == events[i].CrashPoint
 	}))
 	done, text = simulateCrashes(t, buggy, fatal.Spell(), 15*time.Second)
-	require.Equal(t, checker.Violation, done.Verdict, text)
+	require.Equal(t, record.Violation, done.Verdict, text)
 }
 
 // A pass implies that the point was hit, because the run is inconclusive otherwise.
@@ -182,19 +183,19 @@ func TestNamedCrashPoints(t *testing.T) {
 	for _, c := range []struct {
 		faults   string
 		store    *compactingStore
-		verdict  checker.Verdict
+		verdict  record.Verdict
 		wantText string
 	}{
-		{"kill@unlink log=names", &compactingStore{removesFirst: true}, checker.Violation, "unlink data/log"},
-		{"kill@unlink log=process", &compactingStore{removesFirst: true}, checker.Violation, ""},
-		{"kill@unlink log=before", &compactingStore{removesFirst: true}, checker.Pass, ""},
-		{"kill@log compacted the", &compactingStore{}, checker.Pass, ""},
-		{"fail@fsync next=load", &compactingStore{}, checker.Pass, ""},
-		{"pause@rename *=load", &compactingStore{}, checker.Pass, ""},
-		{"kill@rename date/*", &compactingStore{}, checker.Inconclusive, `closest ones seen are "rename data/next to`},
-		{"kill@mkdir data=first-start+names", &compactingStore{}, checker.Pass, ""},
-		{"kill@mkdir other=first-start", &compactingStore{}, checker.Inconclusive, `closest ones seen are "mkdir data"`},
-		{"crash-point=first-start", &compactingStore{halfInit: true}, checker.Unavailable, "during the first start"},
+		{"kill@unlink log=names", &compactingStore{removesFirst: true}, record.Violation, "unlink data/log"},
+		{"kill@unlink log=process", &compactingStore{removesFirst: true}, record.Violation, ""},
+		{"kill@unlink log=before", &compactingStore{removesFirst: true}, record.Pass, ""},
+		{"kill@log compacted the", &compactingStore{}, record.Pass, ""},
+		{"fail@fsync next=load", &compactingStore{}, record.Pass, ""},
+		{"pause@rename *=load", &compactingStore{}, record.Pass, ""},
+		{"kill@rename date/*", &compactingStore{}, record.Inconclusive, `closest ones seen are "rename data/next to`},
+		{"kill@mkdir data=first-start+names", &compactingStore{}, record.Pass, ""},
+		{"kill@mkdir other=first-start", &compactingStore{}, record.Inconclusive, `closest ones seen are "mkdir data"`},
+		{"crash-point=first-start", &compactingStore{halfInit: true}, record.Unavailable, "during the first start"},
 	} {
 		t.Run(c.faults, func(t *testing.T) {
 			done, text := simulateCrashes(t, c.store, c.faults, 12*time.Second)
@@ -207,7 +208,7 @@ func TestNamedCrashPoints(t *testing.T) {
 // Catches a bug in the first start that hides all points after it, and a failure that is reported without its cause.
 func TestTheSearchOfFirstStartsContinuesPastABug(t *testing.T) {
 	done, text := simulateCrashes(t, &compactingStore{halfInit: true}, "crash-point=first-start", 12*time.Second)
-	require.Equal(t, checker.Unavailable, done.Verdict, text)
+	require.Equal(t, record.Unavailable, done.Verdict, text)
 	require.Equal(t, 3, strings.Count(text, "during the first start"), text)
 	require.Contains(t, text, "data/log")
 
@@ -239,7 +240,7 @@ func (s setUpOnce) Connect(o systems.Settings, nodes func() []cluster.Node) (sys
 	return setUpConnection{c, sync.OnceFunc(func() { s.setUps.Add(1) })}, err
 }
 
-func (c setUpConnection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
+func (c setUpConnection) Observe(ctx context.Context, node cluster.Node) record.Observation {
 	c.setUp()
 	return c.Connection.Observe(ctx, node)
 }
@@ -251,7 +252,7 @@ func TestEachFirstStartIsSetUpAgain(t *testing.T) {
 		Results: t.TempDir()}
 	done, _ := p.simulate(t, new(compactingStore).start, exactreplay.Order{Staging: t.TempDir(), Results: p.Results},
 		time.Time{})
-	require.Equal(t, checker.Pass, done.Verdict, "%s %v", done.Error, done.Reasons)
+	require.Equal(t, record.Pass, done.Verdict, "%s %v", done.Error, done.Reasons)
 	require.EqualValues(t, 4, system.setUps.Load(), "one for the original cluster, and one for each of three first starts")
 }
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/host"
 	"coup/internal/campaign/exactreplay"
@@ -31,7 +31,7 @@ func TestAnErrorFromStartIsShown(t *testing.T) {
 	done, _ := simulateOnce(t, singleNode(t, "none"), func(host.Host) (func(), error) {
 		return nil, errors.New("the log is unreadable")
 	})
-	require.Equal(t, checker.Harness, done.Verdict)
+	require.Equal(t, record.Harness, done.Verdict)
 	require.Contains(t, describeFailure(t, done), "the log is unreadable")
 	require.Empty(t, done.Hint)
 }
@@ -45,7 +45,7 @@ func TestANodeThatCannotRestartIsAViolation(t *testing.T) {
 		return store{}.start(h)
 	})
 	text := describeFailure(t, done)
-	require.Equal(t, checker.Violation, done.Verdict, text)
+	require.Equal(t, record.Violation, done.Verdict, text)
 	require.Contains(t, text, "the snapshot is empty")
 	require.Contains(t, text, "coup replay")
 	require.True(t, exactreplay.IsSimulated(filepath.Dir(done.Report)))
@@ -64,10 +64,10 @@ func TestASeedWithADoubtFailsTheTestUnlessItIsAccepted(t *testing.T) {
 			}}
 		done, _ := simulateOnce(t, p, store{}.start)
 		if accepted != nil {
-			require.Equal(t, checker.Pass, done.Verdict, "%v", done.Reasons)
+			require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
 			continue
 		}
-		require.Equal(t, checker.Inconclusive, done.Verdict)
+		require.Equal(t, record.Inconclusive, done.Verdict)
 		require.True(t, done.Failed())
 		require.FileExists(t, done.Report)
 		require.Contains(t, describeFailure(t, done), `AcceptedDoubts: []string{"internal-error"}`)
@@ -123,7 +123,7 @@ func TestTheBudgetEndsARunThatCrawls(t *testing.T) {
 		stop, err := store{}.start(h)
 		return func() { cancel(); stop() }, err
 	})
-	require.Equal(t, checker.Inconclusive, done.Verdict)
+	require.Equal(t, record.Inconclusive, done.Verdict)
 	require.True(t, strings.HasPrefix(done.Reasons[0].Text, "The run was interrupted"), done.Reasons[0].Text)
 }
 

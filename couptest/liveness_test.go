@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/host"
 	"coup/internal/campaign/exactreplay"
@@ -118,14 +118,14 @@ func (s *electingStore) run(t *testing.T) exactreplay.Outcome {
 
 func TestAMajorityIsTestedBeforeHealing(t *testing.T) {
 	done := new(electingStore).run(t)
-	require.Equal(t, checker.Pass, done.Verdict, "%v", done.Reasons)
+	require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
 
 	for reason, s := range map[string]*electingStore{
 		"A connected majority acknowledged no write": {returnedNodeAbstains: true},
 		"A connected member did not catch up":        {returnedNodeLags: true},
 	} {
 		done = s.run(t)
-		require.Equal(t, checker.Unavailable, done.Verdict, "%v", done.Reasons)
+		require.Equal(t, record.Unavailable, done.Verdict, "%v", done.Reasons)
 		require.Contains(t, fmt.Sprint(done.Reasons), reason)
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/host"
@@ -123,7 +123,7 @@ func (s rewritingStore) runFor(t *testing.T, duration time.Duration, faults stri
 
 func TestMaintenanceRevealsAnUnsyncedCompaction(t *testing.T) {
 	done := rewritingStore{unsynced: true}.run(t, "compact+idle-kill", Maintenance{Name: "compact", Do: compactStore})
-	require.Equal(t, checker.Violation, done.Verdict, "%v", done.Reasons)
+	require.Equal(t, record.Violation, done.Verdict, "%v", done.Reasons)
 	require.Contains(t, done.Failures[0].Suspects[0].Text, "n1 ran compact with the clients stopped")
 }
 
@@ -136,14 +136,14 @@ func TestMaintenanceThatIsSometimesRefusedPasses(t *testing.T) {
 			}
 			return compactStore(ctx, at, nodes)
 		}})
-	require.Equal(t, checker.Pass, done.Verdict, "%v", done.Reasons)
+	require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
 	require.Subset(t, done.Scope.Injected, []string{"compact+load", "compact+idle-kill"})
 }
 
 func TestMaintenanceThatNeverSucceedsIsNotTested(t *testing.T) {
 	done := rewritingStore{}.run(t, "compact", Maintenance{Name: "compact",
 		Do: func(context.Context, cluster.Node, []cluster.Node) error { return errors.New("no such command") }})
-	require.Equal(t, checker.Inconclusive, done.Verdict, "%v", done.Reasons)
+	require.Equal(t, record.Inconclusive, done.Verdict, "%v", done.Reasons)
 	require.Empty(t, done.Scope.Injected)
 	require.Contains(t, strings.Join(done.Scope.Notes, " "), "no such command")
 }
@@ -159,7 +159,7 @@ func TestAFaultThatIsAimedAtARefusedCallIsNotTested(t *testing.T) {
 			last = time.Now()
 			return compactStore(ctx, at, nodes)
 		}})
-	require.Equal(t, checker.Inconclusive, done.Verdict, "%v", done.Reasons)
+	require.Equal(t, record.Inconclusive, done.Verdict, "%v", done.Reasons)
 	require.Contains(t, fmt.Sprint(done.Reasons), "that call was refused: too soon")
 }
 
@@ -172,7 +172,7 @@ func TestMaintenanceThatStopsWorkingIsReported(t *testing.T) {
 			}
 			return compactStore(ctx, at, nodes)
 		}})
-	require.Equal(t, checker.Unavailable, done.Verdict, "%v", done.Reasons)
+	require.Equal(t, record.Unavailable, done.Verdict, "%v", done.Reasons)
 	require.Regexp(t, "compact stopped working.*the lock file exists", fmt.Sprint(done.Reasons))
 	require.Equal(t, "maintenance compact stopped working", done.Failures[0].Signature)
 }
@@ -180,8 +180,8 @@ func TestMaintenanceThatStopsWorkingIsReported(t *testing.T) {
 func TestMaintenanceWithoutAnEffectIsNotTested(t *testing.T) {
 	ignored := Maintenance{Name: "compact", Do: func(context.Context, cluster.Node, []cluster.Node) error { return nil }}
 	const few = "default,-combination,-crash-point,-disk,-clock" // these could use up the time before maintenance
-	for faults, want := range map[string]checker.Verdict{
-		few + ",compact": checker.Inconclusive, few: checker.Pass,
+	for faults, want := range map[string]record.Verdict{
+		few + ",compact": record.Inconclusive, few: record.Pass,
 	} {
 		done := rewritingStore{}.runFor(t, time.Minute, faults, ignored)
 		require.Equal(t, want, done.Verdict, "%v", done.Reasons)
@@ -200,14 +200,14 @@ func TestMaintenanceThatLosesItsEffectIsReported(t *testing.T) {
 				}
 				return compactStore(ctx, at, nodes)
 			}})
-		require.Equal(t, checker.Inconclusive, done.Verdict, "%v", done.Reasons)
+		require.Equal(t, record.Inconclusive, done.Verdict, "%v", done.Reasons)
 		require.Contains(t, fmt.Sprint(done.Reasons), "no longer had a visible effect")
 		require.Contains(t, fmt.Sprint(done.Scope.Notes), "not tested to the end")
 	}
 }
 
 func TestCrashesAreAimedAtBackgroundWork(t *testing.T) {
-	for unsynced, want := range map[bool]checker.Verdict{true: checker.Violation, false: checker.Pass} {
+	for unsynced, want := range map[bool]record.Verdict{true: record.Violation, false: record.Pass} {
 		done := rewritingStore{unsynced: unsynced, delay: 700 * time.Millisecond}.
 			run(t, "compact+idle-kill", Maintenance{Name: "compact", Do: compactStore})
 		require.Equal(t, want, done.Verdict, "%v", done.Reasons)
@@ -229,7 +229,7 @@ func TestMaintenanceIsCalledAfterTheLastRestart(t *testing.T) {
 			compacted.Store(false)
 			return rewritingStore{}.start(h)
 		})
-		require.Equal(t, checker.Pass, done.Verdict, "%v", done.Reasons)
+		require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
 		require.True(t, compacted.Load())
 	}
 }
@@ -247,6 +247,6 @@ func TestACustomStrategyIsPlayed(t *testing.T) {
 				return []strategy.Move{first}
 			}}}}
 	done, _ := simulateOnce(t, p, rewritingStore{}.start)
-	require.Equal(t, checker.Pass, done.Verdict, "%s %v", done.Error, done.Reasons)
+	require.Equal(t, record.Pass, done.Verdict, "%s %v", done.Error, done.Reasons)
 	require.True(t, played.Load())
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/host"
 	"coup/systems"
@@ -61,13 +61,13 @@ func storeWithoutCAS(bug string) func(context.Context, string, workload.Op) (his
 }
 
 func TestAStoreIsTestedWithTheOperationsItDeclares(t *testing.T) {
-	for bug, want := range map[string]checker.Verdict{
-		"":                     checker.Pass,
-		"stale reads":          checker.Violation,
-		"ignores deletes":      checker.Violation,
-		"truncates values":     checker.Violation,
-		"refuses deletes":      checker.Inconclusive,
-		"refuses large values": checker.Inconclusive, // it may be an undeclared limit
+	for bug, want := range map[string]record.Verdict{
+		"":                     record.Pass,
+		"stale reads":          record.Violation,
+		"ignores deletes":      record.Violation,
+		"truncates values":     record.Violation,
+		"refuses deletes":      record.Inconclusive,
+		"refuses large values": record.Inconclusive, // it may be an undeclared limit
 	} {
 		server := &Server{SystemName: "store", Ask: storeWithoutCAS(bug),
 			Operations: []string{"read", "write", "delete", "large-values"}}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/netns"
 	"coup/host"
@@ -81,8 +81,8 @@ func TestUnsteadySpecimen(t *testing.T) {
 		Test(t, failingPlan("once"))
 	})
 	t.Run("untested", func(t *testing.T) {
-		scope := &checker.Scope{Injected: []string{"kill-all"}}
-		outcome{exactreplay.Outcome{Verdict: checker.Pass, Scope: scope}, "no power loss"}.assertPass(t)
+		scope := &record.Scope{Injected: []string{"kill-all"}}
+		outcome{exactreplay.Outcome{Verdict: record.Pass, Scope: scope}, "no power loss"}.assertPass(t)
 		t.Log("the test went on")
 	})
 }

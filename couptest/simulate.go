@@ -69,7 +69,7 @@ func Simulate(t *testing.T, p Plan, start host.Start) {
 	deadline, cpu := time.Now().Add(cmp.Or(p.Budget, defaultBudget)), process.Time()
 	var runs, operations, inconclusive, leaking int
 	var example string // of an inconclusive run
-	var scope *checker.Scope
+	var scope *record.Scope
 	var all judged.Seeds
 	for ; runs == 0 || time.Now().Before(deadline); p.Seed++ {
 		done, leaked := p.simulateAndKeep(t, start, call, deadline)
@@ -79,7 +79,7 @@ func Simulate(t *testing.T, p Plan, start host.Start) {
 		}
 		all.Add(done.Part())
 		runs, operations, scope = runs+1, operations+done.Operations, scope.Merge(done.Scope)
-		if done.Verdict == checker.Inconclusive {
+		if done.Verdict == record.Inconclusive {
 			inconclusive++
 			example = fmt.Sprintf("; for example, seed %d: %s", done.Seed, strings.TrimSpace(done.Reasons[0].Text+" "+done.Hint))
 		}
@@ -94,7 +94,7 @@ func Simulate(t *testing.T, p Plan, start host.Start) {
 			format.Of(leaking, "run"), strings.Join(simulated(func(string) bool { return true }), ", "))
 	}
 	summary += describeScope(scope)
-	if all.Outcome(true).Verdict != checker.Pass {
+	if all.Outcome(true).Verdict != record.Pass {
 		t.Errorf("most runs are inconclusive: %s", summary)
 	} else {
 		t.Log(summary)
@@ -232,11 +232,11 @@ func (p Plan) simulate(t *testing.T, start host.Start, order exactreplay.Order,
 		case <-ctx.Done():
 		}
 	})
-	if why := dog.interruption(); why != "" && done.Verdict != checker.Violation {
+	if why := dog.interruption(); why != "" && done.Verdict != record.Violation {
 		// An interruption explains a harness error, but nothing that the nodes did before it.
-		seen := slices.DeleteFunc(done.Reasons, func(r checker.Reason) bool { return r.Verdict == checker.Harness })
-		interrupted := checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameRun, Text: why}
-		done.Error, done.Reasons = "", append([]checker.Reason{interrupted}, judge.Lasting(seen)...)
+		seen := slices.DeleteFunc(done.Reasons, func(r record.Reason) bool { return r.Verdict == record.Harness })
+		interrupted := record.Reason{Verdict: record.Inconclusive, Checker: checker.NameRun, Text: why}
+		done.Error, done.Reasons = "", append([]record.Reason{interrupted}, judge.Lasting(seen)...)
 		done.Verdict = record.Decide(done.Reasons)
 	}
 	if done.Report == "" {
@@ -300,7 +300,7 @@ func (p Plan) runSimulated(ctx context.Context, start host.Start, order *exactre
 			return clients.to, clients.to.Start(ctx)
 		},
 	}).Outcome
-	if done.Verdict != checker.Pass && done.Operations > 0 && clients.to.Bypassed() {
+	if done.Verdict != record.Pass && done.Operations > 0 && clients.to.Bypassed() {
 		done.Hint = "No request has reached a node. Clients must use http.DefaultClient or systems.Dial, with the " +
 			"context that they are given."
 	}

@@ -19,7 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/host"
 	"coup/internal/campaign/exactreplay"
@@ -140,13 +140,13 @@ func TestSimulate(t *testing.T) {
 		store   store
 		faults  string
 		seeds   uint64 // the time within which a run reaches the verdict
-		verdict checker.Verdict
+		verdict record.Verdict
 	}{
-		{"a store that is sound", store{}, "kill-all", 1, checker.Pass},
-		{"one that does not sync", store{unsynced: true}, "kill-all", 3, checker.Violation},
-		{"one that takes something torn for a record", store{torn: true}, "kill-all", 50, checker.Violation},
-		{"a clock that is wrong", store{}, "jump-clock", 1, checker.Pass},
-		{"a store that trusts it", store{timed: true}, "jump-clock", 20, checker.Violation},
+		{"a store that is sound", store{}, "kill-all", 1, record.Pass},
+		{"one that does not sync", store{unsynced: true}, "kill-all", 3, record.Violation},
+		{"one that takes something torn for a record", store{torn: true}, "kill-all", 50, record.Violation},
+		{"a clock that is wrong", store{}, "jump-clock", 1, record.Pass},
+		{"a store that trusts it", store{timed: true}, "jump-clock", 20, record.Violation},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p.Faults = c.faults
@@ -172,7 +172,7 @@ func TestGoroutinesThatAreLeftAreNamed(t *testing.T) {
 		return store{}.start(h)
 	})
 	require.True(t, leaked)
-	require.Equal(t, checker.Pass, done.Verdict, "%v", done.Reasons)
+	require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
 	require.NotZero(t, done.Trace)
 	require.Empty(t, done.Report, "it was not kept")
 	require.Contains(t, strings.Join(simulated(func(string) bool { return true }), " "), "TestGoroutinesThatAreLeftAreNamed")

@@ -202,7 +202,7 @@ func (s Selection) Faults() []Fault { return slices.Clone(s.faults) }
 type LeftOut struct {
 	Fault  Fault
 	Reason error
-	// Waiver is set if the command requires the fault, so that its run cannot pass; see checker.Reason.
+	// Waiver is set if the command requires the fault, so that its run cannot pass; see record.Reason.
 	Waiver string
 }
 

@@ -3,7 +3,7 @@ package systems
 import (
 	"context"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 )
 
@@ -40,7 +40,7 @@ func Given(program string) (string, error) { return ResolveProgram(program) }
 // Answers is the former name of [ObservePort].
 //
 // Deprecated: Use [ObservePort].
-func Answers(ctx context.Context, node cluster.Node) checker.Observation {
+func Answers(ctx context.Context, node cluster.Node) record.Observation {
 	return ObservePort(ctx, node)
 }
 

@@ -10,7 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
+	"coup/checker/model"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/checker/doubt"
@@ -57,7 +58,7 @@ type Server struct {
 	// then arrive as history.Text or history.Change (see Strings), and a read returns the stored history.Text.
 	Operations []string
 	// Queue is what the queues of the workload "queue" guarantee. The default is exactly-once delivery in FIFO order.
-	Queue checker.QueueGuarantee
+	Queue model.QueueGuarantee
 	// Consistency is what registers and sets guarantee, such as "stale-reads=5s". The default is linearizability.
 	Consistency string
 	// CustomFaults are injected like built-in faults, and CustomStrategies join those of the default run.
@@ -234,7 +235,7 @@ type serverConnection struct {
 
 func (a serverConnection) Client() workload.Client { return a }
 func (a serverConnection) Close()                  {}
-func (a serverConnection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
+func (a serverConnection) Observe(ctx context.Context, node cluster.Node) record.Observation {
 	if a.server.Status != nil {
 		return a.status.observe(ctx, node)
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"sync"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
@@ -38,8 +37,8 @@ type statusObserver struct {
 	term   uint64 // of that claim
 }
 
-func (s *statusObserver) observe(ctx context.Context, node cluster.Node) checker.Observation {
-	o := checker.Observation{Node: node.ID}
+func (s *statusObserver) observe(ctx context.Context, node cluster.Node) record.Observation {
+	o := record.Observation{Node: node.ID}
 	status, err := guarded(ctx, node, func() (Status, error) { return s.status(ctx, node) })
 	s.mu.Lock()
 	defer s.mu.Unlock()

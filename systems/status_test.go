@@ -7,7 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/raftstate"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/systems"
 )
@@ -23,7 +24,7 @@ func TestServerReportsItsStatus(t *testing.T) {
 	require.True(t, server.Traits().Leader)
 	connection, err := server.Connect(systems.Settings{}, nil)
 	require.NoError(t, err)
-	observe := func(id string) checker.Observation {
+	observe := func(id string) record.Observation {
 		return connection.Observe(t.Context(), cluster.Node{ID: id, ClientURL: "fake://" + id})
 	}
 
@@ -32,12 +33,12 @@ func TestServerReportsItsStatus(t *testing.T) {
 	statuses["n3"] = systems.Status{Term: 2, TermDurable: true, Applied: 7, StateHash: "12"}
 	first, deposed, follower := observe("n1"), observe("n2"), observe("n3")
 	require.Equal(t, "leader", deposed.Role)
-	require.Equal(t, checker.Observation{Node: "n3", Role: "follower", Leader: "n1", Term: 2, Commit: 7, Applied: 7,
+	require.Equal(t, record.Observation{Node: "n3", Role: "follower", Leader: "n1", Term: 2, Commit: 7, Applied: 7,
 		State: "12"}, follower, "a leader of an older term does not replace the current one")
-	require.NotEmpty(t, checker.States([]checker.Observation{first, follower}).Broken)
+	require.NotEmpty(t, raftstate.States([]record.Observation{first, follower}).Broken)
 
 	statuses["n2"] = systems.Status{Leader: true, Term: 2}
-	require.NotEmpty(t, checker.Leaders(checker.Evidence{Observations: []checker.Observation{first, observe("n2")}}).Broken)
+	require.NotEmpty(t, raftstate.Leaders(record.Evidence{Observations: []record.Observation{first, observe("n2")}}).Broken)
 
 	delete(statuses, "n2")
 	require.Equal(t, "status: unreachable", observe("n2").Error)

@@ -22,6 +22,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
+	"coup/checker/register"
 	"coup/cluster"
 	"coup/nemesis"
 	"coup/nemesis/strategy"
@@ -60,7 +62,7 @@ type Connection interface {
 	Client() workload.Client
 	// Observe queries a node's status. If the system's nodes do not report the leader, it reports only whether the node
 	// responds. The caller fills in the Asked, Time and Wiped fields.
-	Observe(ctx context.Context, node cluster.Node) checker.Observation
+	Observe(ctx context.Context, node cluster.Node) record.Observation
 	// Close closes the network connections.
 	Close()
 }
@@ -159,7 +161,7 @@ func WorkloadOf(s System, named string) string {
 // Leased is a system whose leaders can serve lease reads.
 type Leased interface {
 	// LeaseBound returns the timing assumptions that leases rely on, or nil if leases are disabled in these settings.
-	LeaseBound(Settings) *checker.LeaseBound
+	LeaseBound(Settings) *register.LeaseBound
 }
 
 // Isolating is a system whose transactions guarantee an isolation level other than the strictest.
@@ -226,8 +228,8 @@ type Electing interface {
 }
 
 // ObservePort observes whether a node accepts connections on its client port. This observation works for any system.
-func ObservePort(ctx context.Context, node cluster.Node) checker.Observation {
-	o := checker.Observation{Node: node.ID}
+func ObservePort(ctx context.Context, node cluster.Node) record.Observation {
+	o := record.Observation{Node: node.ID}
 	at, err := url.Parse(node.ClientURL)
 	if err != nil {
 		o.Error = err.Error()

@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/model"
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -71,7 +73,7 @@ func TestRegisteredWorkloadReplacesABuiltInOne(t *testing.T) {
 	require.Len(t, All(), count)
 	require.True(t, IsUserDefined("queue"))
 	require.False(t, IsUserDefined("set"))
-	require.Equal(t, []history.F{history.Enqueue, history.Dequeue}, checker.Does("queue"), "the built-in model remains")
+	require.Equal(t, []history.F{history.Enqueue, history.Dequeue}, model.Does("queue"), "the built-in model remains")
 	require.False(t, history.Read.Changes(), "the built-in operation remains")
 
 	ops := runOn(t, w, stacks(false))
@@ -85,7 +87,7 @@ func TestRegisteredWorkloadReplacesABuiltInOne(t *testing.T) {
 	}
 	require.InDelta(t, 3, float64(counts["push"])/float64(counts["read"]), 0.8)
 	report := checker.CheckHistory(t.Context(), ops, nil, checker.Options{Model: w.Model()})
-	require.Equal(t, checker.Pass, report.Verdict, report.Reasons)
+	require.Equal(t, record.Pass, report.Verdict, report.Reasons)
 }
 
 func TestHistoryOfAnUnknownWorkloadIsNotPassed(t *testing.T) {
@@ -94,7 +96,7 @@ func TestHistoryOfAnUnknownWorkloadIsNotPassed(t *testing.T) {
 		{F: history.Qualified("elsewhere", "read"), Key: "b", Process: 1, Return: 1, Outcome: history.OK},
 	}
 	report := checker.CheckHistory(t.Context(), ops, nil, checker.Options{})
-	require.Equal(t, checker.Inconclusive, report.Verdict)
+	require.Equal(t, record.Inconclusive, report.Verdict)
 	require.Contains(t, report.Reasons[0].Text, "the workload elsewhere has its own model")
 }
 

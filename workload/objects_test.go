@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/model"
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -198,9 +200,9 @@ func TestWorkloadsFindTheirBugs(t *testing.T) {
 		if TraitsOf(w.Name()).SQL {
 			continue // see TestPostgreSQLOnRealServers in package sqlclient
 		}
-		name, model := w.Name(), w.Model()
-		bugs := all[model]
-		require.NotEmpty(t, bugs, "plant a bug in store, above, that workloads of the model %s find", model)
+		name, dataModel := w.Name(), w.Model()
+		bugs := all[dataModel]
+		require.NotEmpty(t, bugs, "plant a bug in store, above, that workloads of the model %s find", dataModel)
 		for _, broken := range append(bugs, "") {
 			t.Run(name+" "+broken, func(t *testing.T) {
 				load, err := Find(name)
@@ -213,13 +215,13 @@ func TestWorkloadsFindTheirBugs(t *testing.T) {
 				}
 				trial := newTrial(1, 0, 2)
 				trial.serve = s.serve
-				if model == "ephemeral" {
+				if dataModel == "ephemeral" {
 					trial.serve = s.live
 				}
-				if model == "queue" || model == "counter" || model == "ids" {
+				if dataModel == "queue" || dataModel == "counter" || dataModel == "ids" {
 					trial.serve = s.sequence
 				}
-				prefix := map[string]string{"watch": "r", "register": "r"}[model]
+				prefix := map[string]string{"watch": "r", "register": "r"}[dataModel]
 				nodes := []string{"n1", "n2", "n3"}
 				g := load.Load(Options{Seed: 5, Nodes: nodes, Rate: 100, Keys: 3, KeyPrefix: prefix, Until: 8 * time.Second})
 				trial.play(g, time.Minute)
@@ -232,17 +234,17 @@ func TestWorkloadsFindTheirBugs(t *testing.T) {
 				require.NoError(t, err)
 				report := checker.CheckHistory(context.Background(), ops, nil, checker.Options{Model: load.Model()})
 				if broken != "" {
-					require.Equal(t, checker.Violation, report.Verdict)
+					require.Equal(t, record.Violation, report.Verdict)
 					return
 				}
-				require.Equal(t, checker.Pass, report.Verdict, report.Reasons)
+				require.Equal(t, record.Pass, report.Verdict, report.Reasons)
 				done := map[history.F]int{}
 				for _, op := range ops {
 					if op.Outcome == history.OK {
 						done[op.F]++
 					}
 				}
-				for _, f := range checker.Does(load.Model()) {
+				for _, f := range model.Does(load.Model()) {
 					require.Greater(t, done[f], 50, f)
 				}
 			})

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/checker/specification"
 )
@@ -67,7 +68,7 @@ func TestOwnModelsFindTheirBugs(t *testing.T) {
 		}
 		newStore := referenceStores[w.Name()]
 		require.NotNil(t, newStore, "add %s to referenceStores, in the workload's own test file", w.Name())
-		for faulty, want := range map[bool]checker.Verdict{false: checker.Pass, true: checker.Violation} {
+		for faulty, want := range map[bool]record.Verdict{false: record.Pass, true: record.Violation} {
 			for _, model := range []string{"", w.Model()} {
 				report := checker.CheckHistory(t.Context(), runOn(t, w, newStore(faulty)), nil, checker.Options{Model: model})
 				require.Equal(t, want, report.Verdict, "%s: %v", w.Name(), report.Reasons)

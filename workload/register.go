@@ -98,18 +98,18 @@ const (
 // At no time are more than OpenPerKey writes and cas operations on a key in flight or of unknown outcome.
 type Registers struct {
 	pace
-	all    []*register // in the order of their creation
-	active []*register
-	byKey  map[string]*register
-	free   []*register // scratch space for change
-	quiet  []*register // likewise
+	all    []*keyState // in the order of their creation
+	active []*keyState
+	byKey  map[string]*keyState
+	free   []*keyState // scratch space for change
+	quiet  []*keyState // likewise
 	varied
 	servers  servers
-	prepared map[history.Pair]*register // the key on which each refused cas is to be repeated
+	prepared map[history.Pair]*keyState // the key on which each refused cas is to be repeated
 }
 
-// A register is the generator's state for one key.
-type register struct {
+// A keyState is the generator's state for one key.
+type keyState struct {
 	key     string
 	first   int64         // the values written to it count from first+1
 	value   int64         // the value of the most recently invoked write
@@ -128,8 +128,8 @@ type register struct {
 // NewRegisters returns a register load that starts at time 0.
 func NewRegisters(options Options) *Registers {
 	options = options.withDefaults()
-	g := &Registers{pace: newPace(options, "register"), byKey: make(map[string]*register),
-		prepared: make(map[history.Pair]*register)}
+	g := &Registers{pace: newPace(options, "register"), byKey: make(map[string]*keyState),
+		prepared: make(map[history.Pair]*keyState)}
 	if g.generate = g.choose; options.Varied {
 		g.vary()
 	}
@@ -139,8 +139,8 @@ func NewRegisters(options Options) *Registers {
 	return g
 }
 
-func (g *Registers) create() *register {
-	r := &register{key: g.key(len(g.all) + 1), spared: len(g.all)%sparedOneIn == 0}
+func (g *Registers) create() *keyState {
+	r := &keyState{key: g.key(len(g.all) + 1), spared: len(g.all)%sparedOneIn == 0}
 	if g.options.Varied {
 		r.first = g.firstValue()
 		r.value = r.first
@@ -151,7 +151,7 @@ func (g *Registers) create() *register {
 }
 
 // retire replaces an active key with a new one.
-func (g *Registers) retire(r *register) {
+func (g *Registers) retire(r *keyState) {
 	if at := slices.Index(g.active, r); at >= 0 {
 		g.active[at] = g.create()
 	}
@@ -212,7 +212,7 @@ func (g *Registers) change(f history.F) Op {
 }
 
 // operation returns the operation f on a key, and retires the key if it has reached OpsPerKey.
-func (g *Registers) operation(r *register, f history.F) Op {
+func (g *Registers) operation(r *keyState, f history.F) Op {
 	op := Op{F: f, Key: r.key}
 	if f != history.Read {
 		r.pending++
@@ -248,7 +248,7 @@ func (g *Registers) read(key string) Op {
 
 // expect chooses the value that a cas expects. If no value has been observed, as when no write was acknowledged, it
 // returns the value of the previous write, which may have taken effect.
-func (g *Registers) expect(r *register) history.Int {
+func (g *Registers) expect(r *keyState) history.Int {
 	if len(r.known) == 0 {
 		return history.Int(r.value - 1)
 	}
@@ -313,7 +313,7 @@ func (g *Registers) ended(e history.Event) {
 }
 
 // learn records that the register held a value.
-func (r *register) learn(held history.Int) {
+func (r *keyState) learn(held history.Int) {
 	if n := len(r.known); n > 0 && r.known[n-1] == held {
 		return
 	}

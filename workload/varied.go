@@ -36,8 +36,8 @@ const (
 
 // varied is the part of Registers that exercises storage.
 type varied struct {
-	cold    []*register // written once, in order of creation
-	old     []*register // the first keys that were written once; they are overwritten now and then
+	cold    []*keyState // written once, in order of creation
+	old     []*keyState // the first keys that were written once; they are overwritten now and then
 	deleted int         // cold keys for which a delete was invoked
 }
 
@@ -115,7 +115,7 @@ func (g *Registers) suitsColdKey(value int64, large bool) bool {
 
 // overwriteOld writes a key that was first written at the start of the run.
 func (g *Registers) overwriteOld() (Op, bool) {
-	var free []*register
+	var free []*keyState
 	for _, r := range g.old {
 		if r.pending == 0 && (g.recovered || r.open < g.options.OpenPerKey && r.ops < g.options.OpsPerKey) {
 			free = append(free, r)
@@ -131,7 +131,7 @@ func (g *Registers) overwriteOld() (Op, bool) {
 }
 
 // untouched reports whether r is a cold key that holds the value of its only acknowledged write.
-func (r *register) untouched() bool { return r.cold && r.written && !r.deleted }
+func (r *keyState) untouched() bool { return r.cold && r.written && !r.deleted }
 
 // deleteAny deletes an active key, which is then written again, or a cold key, which stays deleted. A node that missed
 // the delete and catches up from a snapshot must not keep the key. A key is deleted at most once.
@@ -161,7 +161,7 @@ func (g *Registers) deleteLatest() (Op, bool) {
 	return g.writeCold(false), true
 }
 
-func (g *Registers) delete(r *register) Op {
+func (g *Registers) delete(r *keyState) Op {
 	if r.deleted = true; r.cold {
 		g.deleted++
 	}
@@ -171,7 +171,7 @@ func (g *Registers) delete(r *register) Op {
 }
 
 // acknowledged records that a write to r has taken effect.
-func (g *Registers) acknowledged(r *register, e history.Event) {
+func (g *Registers) acknowledged(r *keyState, e history.Event) {
 	if e.F == history.Delete {
 		r.known = nil
 	} else if !r.written {

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
+	"coup/checker/register"
 	"coup/history"
 )
 
@@ -91,9 +93,9 @@ func (c *replicated) run(t *testing.T, o Options, length time.Duration) ([]histo
 }
 
 func linearizable(t *testing.T, ops []history.Op) bool {
-	result := checker.Linearizability(t.Context(), checker.Evidence{Ops: ops}, checker.Options{SkipCrossCheck: true})
+	result := checker.Linearizability(t.Context(), record.Evidence{Ops: ops}, checker.Options{SkipCrossCheck: true})
 	for _, key := range result.Suspect {
-		require.Equal(t, checker.NotLinearizable, key.Outcome)
+		require.Equal(t, register.NotLinearizable, key.Outcome)
 		require.False(t, key.Contested)
 	}
 	return len(result.Suspect) == 0

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -27,7 +28,7 @@ func TestRecordingsAreLinearizable(t *testing.T) {
 		require.False(t, torn)
 		ops, err := history.Ops(events)
 		require.NoError(t, err)
-		require.Equal(t, r.Keys, checker.Linearizability(t.Context(), checker.Evidence{Ops: ops}, checker.Options{}).OK)
+		require.Equal(t, r.Keys, checker.Linearizability(t.Context(), record.Evidence{Ops: ops}, checker.Options{}).OK)
 		lost := 0
 		for _, e := range events {
 			if e.Type == history.Info {

@@ -9,27 +9,28 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/process"
 )
 
 // Catches a child that counts as a pass although it left no result, or one that its exit code contradicts.
 func TestOnlyAConfirmedResultIsTrusted(t *testing.T) {
-	for script, want := range map[string]checker.Verdict{
+	for script, want := range map[string]record.Verdict{
 		`echo '{"verdict":"pass"}'`:              "",
 		`echo '{"verdict":"violation"}'; exit 1`: "",
-		`echo '{"verdict":"pass"}'; exit 1`:      checker.Harness,
-		`echo '{"verdict":"pass"}'; kill -9 $$`:  checker.Harness,
-		`echo '{}'`:                              checker.Harness,
-		`echo PASS`:                              checker.Harness,
-		`true`:                                   checker.Harness,
-		`exec sleep 60`:                          checker.Inconclusive,
+		`echo '{"verdict":"pass"}'; exit 1`:      record.Harness,
+		`echo '{"verdict":"pass"}'; kill -9 $$`:  record.Harness,
+		`echo '{}'`:                              record.Harness,
+		`echo PASS`:                              record.Harness,
+		`true`:                                   record.Harness,
+		`exec sleep 60`:                          record.Inconclusive,
 	} {
 		child := process.Child{Program: "sh", Arguments: []string{"-c", script}}
-		if want == checker.Inconclusive {
+		if want == record.Inconclusive {
 			child.Limit = time.Millisecond
 		}
 		ended := Run(t.Context(), t.Context(), child, JSON(new(checker.Report)))
-		require.Equal(t, want, cmp.Or(ended.Problem, new(checker.Reason)).Verdict, script)
+		require.Equal(t, want, cmp.Or(ended.Problem, new(record.Reason)).Verdict, script)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/process"
 )
@@ -21,17 +22,17 @@ type Ending struct {
 	process.Result
 	// Problem says why the child has no result that can be trusted. It is nil if it has one. Its verdict is inconclusive
 	// if the child was interrupted before it had a result, and otherwise a harness error.
-	Problem *checker.Reason
+	Problem *record.Reason
 }
 
 // A Reader loads the result of a child that has exited. It returns the verdict that the exit code must confirm, or ""
 // if the exit code of this kind of child has no meaning.
-type Reader func(process.Result) (checker.Verdict, error)
+type Reader func(process.Result) (record.Verdict, error)
 
 // JSON returns the Reader for a command that runs with --json. It stores the output in into.
 func JSON(into any) Reader {
-	return func(r process.Result) (checker.Verdict, error) {
-		var common struct{ Verdict checker.Verdict }
+	return func(r process.Result) (record.Verdict, error) {
+		var common struct{ Verdict record.Verdict }
 		if len(r.Stdout) == 0 || r.Decode(&common) == nil && common.Verdict == "" {
 			return "", errors.New("it printed no result")
 		}
@@ -42,22 +43,22 @@ func JSON(into any) Reader {
 // Run executes a child and reads its result. The contexts work as in [process.Child.Run].
 func Run(stopCtx, killCtx context.Context, child process.Child, read Reader) Ending {
 	result, err := child.Run(stopCtx, killCtx)
-	problem := func(verdict checker.Verdict, layout string, args ...any) Ending {
-		return Ending{result, &checker.Reason{Verdict: verdict, Checker: checker.NameHarness,
+	problem := func(verdict record.Verdict, layout string, args ...any) Ending {
+		return Ending{result, &record.Reason{Verdict: verdict, Checker: checker.NameHarness,
 			Text: fmt.Sprintf(layout, args...)}}
 	}
 	if err != nil {
-		return problem(checker.Harness, "It could not be started: %v", err)
+		return problem(record.Harness, "It could not be started: %v", err)
 	}
 	verdict, err := read(result)
 	switch interrupted := result.TimedOut || stopCtx.Err() != nil; {
 	case err == nil && (verdict == "" || verdict.ExitCode() == result.ExitCode):
 		return Ending{Result: result}
-	case interrupted && result.ExitCode != checker.Harness.ExitCode():
-		return problem(checker.Inconclusive, "It produced no verdict within %v.", result.Took.Round(time.Second))
+	case interrupted && result.ExitCode != record.Harness.ExitCode():
+		return problem(record.Inconclusive, "It produced no verdict within %v.", result.Took.Round(time.Second))
 	case err == nil:
-		return problem(checker.Harness, "Its verdict %s does not match its exit code %d.", verdict, result.ExitCode)
+		return problem(record.Harness, "Its verdict %s does not match its exit code %d.", verdict, result.ExitCode)
 	}
-	return problem(checker.Harness, "It produced no verdict, and ended with exit code %d: %s", result.ExitCode,
+	return problem(record.Harness, "It produced no verdict, and ended with exit code %d: %s", result.ExitCode,
 		cmp.Or(format.LastLine(strings.TrimSpace(string(result.Stderr))), err.Error()))
 }

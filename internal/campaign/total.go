@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"coup/checker"
+	"coup/checker/progress"
+	"coup/checker/record"
 	"coup/internal/judge/outcome"
 )
 
@@ -47,7 +49,7 @@ func (t *Total) AddDetails(name string, part checker.Report) {
 		i := slices.IndexFunc(all.Checkers, func(r checker.Result) bool { return r.Name == result.Name })
 		if i < 0 {
 			all.Checkers = append(all.Checkers, result)
-		} else if all.Checkers[i].Skipped || checker.Compare(result.Verdict, all.Checkers[i].Verdict) < 0 {
+		} else if all.Checkers[i].Skipped || record.Compare(result.Verdict, all.Checkers[i].Verdict) < 0 {
 			all.Checkers[i] = result
 		}
 	}
@@ -56,10 +58,10 @@ func (t *Total) AddDetails(name string, part checker.Report) {
 	}
 	coverage := &all.Coverage
 	for _, row := range part.Coverage.Rows {
-		i := slices.IndexFunc(coverage.Rows, func(sum checker.CoverageRow) bool { return sum.Fault == row.Fault })
+		i := slices.IndexFunc(coverage.Rows, func(sum progress.CoverageRow) bool { return sum.Fault == row.Fault })
 		if i < 0 {
 			i = len(coverage.Rows)
-			coverage.Rows = append(coverage.Rows, checker.CoverageRow{Fault: row.Fault, KeepsQuorum: row.KeepsQuorum})
+			coverage.Rows = append(coverage.Rows, progress.CoverageRow{Fault: row.Fault, KeepsQuorum: row.KeepsQuorum})
 		}
 		coverage.Rows[i].Add(row)
 	}

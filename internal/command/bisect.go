@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster/memory"
 	"coup/internal/campaign/bisect"
 	"coup/internal/campaign/exactreplay"
@@ -130,7 +131,7 @@ func (b *bisection) nothingToMinimize(t *terminal.Terminal) error {
 	if err != nil {
 		return cli.Usage(err)
 	}
-	if verdict.Verdict == checker.Harness {
+	if verdict.Verdict == record.Harness {
 		return cli.Usagef("the verdict of %s is %s: only violation and unavailable can be minimized",
 			terminal.RelativePath(b.Dir), verdict.Verdict)
 	}
@@ -218,7 +219,7 @@ func (b *bisection) finish(t *terminal.Terminal, s bisect.Summary, cutShort erro
 			why = "the search was interrupted"
 		}
 		t.Printf("\nThe failure was not reproduced in %s: %s.\n", format.Of(s.Runs, "run"), why)
-		return cmp.Or(err, error(cli.ExitCode(checker.Inconclusive.ExitCode())))
+		return cmp.Or(err, error(cli.ExitCode(record.Inconclusive.ExitCode())))
 	}
 	t.Printf("\n%s", s.Text())
 	t.Printf("  %-7s %s report %s --bug-report DIRECTORY\n", "share", b.app.program,

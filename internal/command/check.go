@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/checker"
+	"coup/checker/model"
 	"coup/checker/txn"
 	"coup/history"
 	"coup/internal/campaign/search"
@@ -54,7 +55,7 @@ coup infers the model of each object from its operations, unless --model names o
 		Args: cli.OneArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name := cli.RunArgument(args)
-			if err := checker.CanCheck(options.Model, nil); options.Model != "" && err != nil {
+			if err := model.CanCheck(options.Model, nil); options.Model != "" && err != nil {
 				return cli.Usagef("--model: %w", err)
 			}
 			if _, err := txn.FindLevel(options.Isolation); options.Isolation != "" && err != nil {
@@ -69,7 +70,7 @@ coup infers the model of each object from its operations, unless --model names o
 			}
 			if cmd.Flags().Changed("initial") {
 				options.Initial = history.ParseScalar(initial)
-				if err := checker.CanBegin(options.Model, options.Initial); options.Model != "" && err != nil {
+				if err := model.CanBegin(options.Model, options.Initial); options.Model != "" && err != nil {
 					return cli.Usagef("--initial: %w", err)
 				}
 			}
@@ -182,7 +183,7 @@ func (a *app) checkSoak(parent context.Context, dir string, asJSON bool) error {
 // modelsHelp lists the models, one per line.
 func modelsHelp() string {
 	var lines []string
-	for _, m := range checker.Models() {
+	for _, m := range model.Models() {
 		lines = append(lines, fmt.Sprintf("  %-10s %s", m.Name, m.Summary))
 	}
 	return strings.Join(lines, "\n")

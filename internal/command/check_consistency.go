@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/checker/guarantee"
 	"coup/internal/command/cli"
 	"coup/internal/plaintext"
 )
 
 // lossWindows validates --consistency for a history file, and parses the value of --losses.
-func lossWindows(options checker.Options, losses string) (spans []checker.Span, err error) {
+func lossWindows(options checker.Options, losses string) (spans []record.Span, err error) {
 	g, err := guarantee.Parse(options.Consistency)
 	switch {
 	case err != nil:
@@ -33,10 +34,10 @@ func lossWindows(options checker.Options, losses string) (spans []checker.Span, 
 		if early != nil || late != nil || to < from || to > maxLossTime {
 			return nil, cli.Usagef("--losses: %q is not a period: give its start and its end, such as 10s-25s", period)
 		}
-		spans = append(spans, checker.Span{From: from, To: to})
+		spans = append(spans, record.Span{From: from, To: to})
 	}
 	return spans, nil
 }
 
 // maxLossTime leaves room to add a bound to the end of a period.
-const maxLossTime = checker.Never - 24*time.Hour
+const maxLossTime = record.Never - 24*time.Hour

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/search"
 	"coup/internal/campaign/series"
@@ -34,7 +35,7 @@ func (a *app) checkDirectory(cmd *cobra.Command, dir string, options checker.Opt
 	defer release()
 	rows := [][]string{{"history", "operations", "verdict", ""}}
 	var parts []outcome.Outcome
-	var scopes []*checker.Scope // of the history files
+	var scopes []*record.Scope // of the history files
 	enter := func(path string, report checker.Report) {
 		if !cli.IsRun(path) && !soak.Exists(path) && !isBatchOrSweep(path) && !search.Exists(path) {
 			scopes = append(scopes, report.Scope)

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/model"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/checker/guarantee"
 	"coup/internal/command/cli"
@@ -44,20 +46,20 @@ func (a *app) checkHistory(parent context.Context, path string, options checker.
 }
 
 // warnInapplicable warns about the declared guarantees that concern none of the checked operations.
-func warnInapplicable(options checker.Options, scopes ...*checker.Scope) {
+func warnInapplicable(options checker.Options, scopes ...*record.Scope) {
 	lacks := func(f history.F) bool {
-		return !slices.ContainsFunc(scopes, func(s *checker.Scope) bool {
+		return !slices.ContainsFunc(scopes, func(s *record.Scope) bool {
 			return s == nil || slices.Contains(s.Operations, f)
 		})
 	}
 	if g, _ := guarantee.Parse(options.Consistency); g.Weak() &&
-		!slices.ContainsFunc(scopes, func(s *checker.Scope) bool { return s == nil || s.Consistency != nil }) {
+		!slices.ContainsFunc(scopes, func(s *record.Scope) bool { return s == nil || s.Consistency != nil }) {
 		cli.Warnf("warning: --consistency has no effect, because it applies to none of the checked objects")
 	}
 	if options.Isolation != "" && lacks(history.Txn) {
 		cli.Warnf("warning: --isolation has no effect, because no transaction was checked")
 	}
-	if options.Queue != (checker.QueueGuarantee{}) && lacks(history.Dequeue) {
+	if options.Queue != (model.QueueGuarantee{}) && lacks(history.Dequeue) {
 		cli.Warnf("warning: --delivery and --ordering have no effect, because no dequeue was checked")
 	}
 }
@@ -88,15 +90,15 @@ func printHistoryVerdict(t *terminal.Terminal, h historyfile.File, r checker.Rep
 	meaning := r.Meaning()
 	registers := r.Linearizability.Keys > 0
 	switch weak := r.Scope != nil && r.Scope.Consistency != nil; {
-	case r.Verdict == checker.Pass && weak:
+	case r.Verdict == record.Pass && weak:
 		meaning = "the history satisfies " + r.Scope.Consistency.Guarantee
-	case r.Verdict == checker.Pass && registers:
+	case r.Verdict == record.Pass && registers:
 		meaning = "the history is linearizable"
-	case r.Verdict == checker.Pass:
+	case r.Verdict == record.Pass:
 		meaning = "no violation was found in the history"
-	case r.Verdict == checker.Violation && !registers:
+	case r.Verdict == record.Violation && !registers:
 		meaning = "the history violates its model"
-	case r.Verdict == checker.Violation:
+	case r.Verdict == record.Violation:
 		meaning = "the history is not linearizable"
 	}
 	t.Printf("\n%s", t.Headline(r.Verdict, meaning))
@@ -114,11 +116,11 @@ func printHistoryVerdict(t *terminal.Terminal, h historyfile.File, r checker.Rep
 	for _, path := range historyfile.WritePages(r, pages) {
 		selected = append(selected, terminal.RelativePath(path))
 	}
-	transactions := slices.ContainsFunc(r.Reasons, func(r checker.Reason) bool { return r.Drawing != "" })
+	transactions := slices.ContainsFunc(r.Reasons, func(r record.Reason) bool { return r.Drawing != "" })
 	switch {
 	case len(selected) > 0:
 		t.Printf("\n  pages   %s\n", strings.Join(selected, "\n          "))
-	case r.Verdict != checker.Violation || !registers && !transactions:
+	case r.Verdict != record.Violation || !registers && !transactions:
 	case pages == "":
 		t.Printf("\n  use --pages DIR to visualize the violation\n")
 	default:

@@ -6,12 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 )
 
 // Catches a check that passes over a sweep because it has kept no runs.
 func TestACheckHasTheVerdictOfASimulatedSweep(t *testing.T) {
-	for _, verdict := range []checker.Verdict{checker.Pass, checker.Violation} {
+	for _, verdict := range []record.Verdict{record.Pass, record.Violation} {
 		results := t.TempDir()
 		dir := filepath.Join(results, "runs", "sweep", "20260102T030405Z")
 		put(t, filepath.Join(dir, "series.json"), `{"schema":1,"name":"sweep","environment":"sim"}`)

@@ -10,11 +10,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 )
 
 // coupIn runs a command line in a directory. It returns its exit code and the verdict that it has printed, if any.
-func coupIn(t *testing.T, dir, line string) (code int, verdict checker.Verdict) {
+func coupIn(t *testing.T, dir, line string) (code int, verdict record.Verdict) {
 	t.Helper()
 	command := exec.Command("coup", strings.Fields(line+" --json")...)
 	var messages strings.Builder
@@ -24,15 +24,15 @@ func coupIn(t *testing.T, dir, line string) (code int, verdict checker.Verdict) 
 		t.Skip(messages.String())
 	}
 	t.Logf("coup %s\n%s", line, messages.String())
-	var result struct{ Verdict checker.Verdict }
+	var result struct{ Verdict record.Verdict }
 	require.NoError(t, json.Unmarshal(out, &result))
 	return command.ProcessState.ExitCode(), result.Verdict
 }
 
 // requireSameVerdict runs some command lines, separated by semicolons. It checks the result of each again, and requires
 // a verdict of the last.
-func requireSameVerdict(t *testing.T, dir, lines string, want checker.Verdict) {
-	var verdict checker.Verdict
+func requireSameVerdict(t *testing.T, dir, lines string, want record.Verdict) {
+	var verdict record.Verdict
 	for line := range strings.SplitSeq(lines, "; ") {
 		code, printed := coupIn(t, dir, line)
 		if line == "bisect" { // it has no verdict of its own, and keeps a run with the same failure
@@ -50,13 +50,13 @@ func requireSameVerdict(t *testing.T, dir, lines string, want checker.Verdict) {
 
 func TestACheckRepeatsTheVerdictOfEveryCommandInTheSimulator(t *testing.T) {
 	const sweep = "sweep --first 1 --seeds 2 --ops 100"
-	for lines, want := range map[string]checker.Verdict{
-		"run --env sim --seed 4 --duration 20s --faults split,kill-leader; replay": checker.Pass,
+	for lines, want := range map[string]record.Verdict{
+		"run --env sim --seed 4 --duration 20s --faults split,kill-leader; replay": record.Pass,
 
-		"verify --env sim --seed 1":   checker.Pass,
-		sweep:                         checker.Pass,
-		sweep + " --shard 1/2; merge": checker.Inconclusive,
-		sweep + " --shard 1/2; " + sweep + " --shard 2/2; merge": checker.Pass,
+		"verify --env sim --seed 1":   record.Pass,
+		sweep:                         record.Pass,
+		sweep + " --shard 1/2; merge": record.Inconclusive,
+		sweep + " --shard 1/2; " + sweep + " --shard 2/2; merge": record.Pass,
 	} {
 		t.Run(lines, func(t *testing.T) { requireSameVerdict(t, t.TempDir(), lines, want) })
 	}
@@ -98,17 +98,17 @@ func TestACheckRepeatsTheVerdictOfEveryCommandInNamespaces(t *testing.T) {
 	)
 	for name, c := range map[string]struct {
 		lines  string
-		listed checker.Verdict // if the failure is known
+		listed record.Verdict // if the failure is known
 	}{
-		"run":           {"run" + load + "; replay; bisect", checker.Violation},
-		"search":        {"run --keep-going" + load, checker.Inconclusive},
-		"workers":       {"run --workers 2" + load, checker.Violation},
-		"both":          {"run --workers 2 --keep-going" + load, checker.Inconclusive},
-		"soak":          {"soak --window 4s" + load, checker.Violation},
-		"sweep":         {"sweep --seeds 1" + load, checker.Violation},
-		"sweep's shard": {shard + "1/2; merge", checker.Violation},
-		"batch":         {batch, checker.Pass},
-		"batch's shard": {batch + " --shard 2/2; merge", checker.Inconclusive},
+		"run":           {"run" + load + "; replay; bisect", record.Violation},
+		"search":        {"run --keep-going" + load, record.Inconclusive},
+		"workers":       {"run --workers 2" + load, record.Violation},
+		"both":          {"run --workers 2 --keep-going" + load, record.Inconclusive},
+		"soak":          {"soak --window 4s" + load, record.Violation},
+		"sweep":         {"sweep --seeds 1" + load, record.Violation},
+		"sweep's shard": {shard + "1/2; merge", record.Violation},
+		"batch":         {batch, record.Pass},
+		"batch's shard": {batch + " --shard 2/2; merge", record.Inconclusive},
 	} {
 		for _, entries := range []string{"", knownAssertion} {
 			t.Run(fmt.Sprintf("%s/known=%v", name, entries != ""), func(t *testing.T) {
@@ -116,7 +116,7 @@ func TestACheckRepeatsTheVerdictOfEveryCommandInNamespaces(t *testing.T) {
 				dir := t.TempDir()
 				put(t, filepath.Join(dir, "coup.toml"), fmt.Sprintf(failingSystem, program, entries))
 				put(t, filepath.Join(dir, "cells.toml"), twoCells)
-				want := checker.Violation
+				want := record.Violation
 				if entries != "" {
 					want = c.listed
 				}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/command/cli"
 	"coup/internal/command/terminal"
 	"coup/internal/results/archive"
@@ -94,7 +94,7 @@ func printComparisonTable(t *terminal.Terminal, sets, without [2][]archive.Run, 
 	t.Printf("%s\n", t.Table(cells))
 	for i, side := range []string{"A", "B"} {
 		for _, r := range slices.Concat(sets[i], without[i]) {
-			if r.Verdict != string(checker.Pass) {
+			if r.Verdict != string(record.Pass) {
 				t.Printf("  %s\n", t.Hanging(fmt.Sprintf("%s %s %s: %s", side, t.Paint(terminal.VerdictColor(r.Verdict), r.Verdict), r.Name,
 					firstSentence(r.Why)), 4))
 			}
@@ -175,9 +175,9 @@ func comparisonExitCode(conditions []archive.Condition, rows []archive.Row, runs
 		cli.Warnf("%s", reason)
 	}
 	switch verdict {
-	case checker.Violation:
+	case record.Violation:
 		return cli.ExitCode(1)
-	case checker.Inconclusive:
+	case record.Inconclusive:
 		return cli.ExitCode(2)
 	}
 	return nil

@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/checker"
 	"coup/checker/model"
 	"coup/checker/txn"
 	"coup/internal/command/cli"
@@ -42,7 +41,7 @@ func (a *app) choices() map[string]func() []string {
 		"language": scaffold.Languages,
 		"protocol": scaffold.Protocols,
 		"model": func() (names []string) {
-			for _, m := range checker.Models() {
+			for _, m := range model.Models() {
 				names = append(names, m.Name)
 			}
 			return names

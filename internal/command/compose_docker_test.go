@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/docker"
 	"coup/internal/results/rundir"
 	"coup/internal/testing/dockerlock"
@@ -135,7 +135,7 @@ volumes: {data: {name: NAME-data}}`, "NAME", p.name))
 		code   int
 	}{
 		{"store", 0, 0},
-		{"bound", syscall.SIGINT, checker.Inconclusive.ExitCode()},
+		{"bound", syscall.SIGINT, record.Inconclusive.ExitCode()},
 		{"file", syscall.SIGKILL, -1},
 	} {
 		p.define(fmt.Sprintf("compose = \"compose.yaml\"\nnodes = [%q]", c.node))
@@ -170,7 +170,7 @@ func TestTheBuildOfAnImageIsRecordedInDocker(t *testing.T) {
 	short := []string{"--faults", "none", "--duration", "2s"}
 	build := func(flags ...string) string {
 		code, output := p.run(0, append(flags, short...)...)
-		require.Contains(t, []int{0, checker.Inconclusive.ExitCode()}, code, output)
+		require.Contains(t, []int{0, record.Inconclusive.ExitCode()}, code, output)
 		info, err := rundir.LoadInfo(filepath.Join(p.dir, "results", "runs", "latest"))
 		require.NoError(t, err)
 		require.Contains(t, info.Commit, commit)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/testing/dockerlock"
 )
 
@@ -78,7 +78,7 @@ func TestARunLeavesContainersAsTheyWereInDocker(t *testing.T) {
 		code   int
 	}{
 		{"kill-all", 1, 0, 0},
-		{"kill-all", 1, syscall.SIGINT, checker.Inconclusive.ExitCode()},
+		{"kill-all", 1, syscall.SIGINT, record.Inconclusive.ExitCode()},
 		{"kill=all", 3, syscall.SIGKILL, -1},
 		{"pause=all", 3, syscall.SIGKILL, -1},
 	} {

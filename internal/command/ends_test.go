@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 )
 
 // A mortalRun runs one node of testdata/mortal in the given mode. It returns the exit code, and the output as one line.
@@ -52,20 +52,20 @@ func TestNodesThatEndByThemselvesInNamespaces(t *testing.T) {
 	for _, c := range []struct {
 		how     string
 		faults  string
-		want    checker.Verdict
+		want    record.Verdict
 		message string
 	}{
-		{`"lives"`, "kill-all", checker.Pass, ""},
-		{`"parent", "lives"`, "kill-all", checker.Pass, ""},
-		{`"workers", "lives"`, "kill-all", checker.Pass, ""},
-		{`"unable"`, "none", checker.Harness, `nodes could not run here.*exit status 127.*libnothing.*never served`},
-		{`"refuses"`, "kill-all", checker.Violation,
+		{`"lives"`, "kill-all", record.Pass, ""},
+		{`"parent", "lives"`, "kill-all", record.Pass, ""},
+		{`"workers", "lives"`, "kill-all", record.Pass, ""},
+		{`"unable"`, "none", record.Harness, `nodes could not run here.*exit status 127.*libnothing.*never served`},
+		{`"refuses"`, "kill-all", record.Violation,
 			`exit status 1.*log has a gap.*cannot restart with its own data.*signature crash: [^.]*cannot be `},
-		{`"stumbles"`, "kill-all", checker.Inconclusive, `an old lock is in the way.*started once more`},
-		{`"parent", "refuses"`, "kill-all", checker.Violation, `log has a gap.*cannot restart with its own data`},
-		{`"leaves"`, "none", checker.Violation, `exit status 0.*enough for now.*no fault was active`},
-		{`"parent", "quits"`, "none", checker.Violation, `enough for now.*restarted by its own parent`},
-		{`"parent", "leaves"`, "none", checker.Pass, `processes: The server on n1 exited .exit status 0. and was restarted`},
+		{`"stumbles"`, "kill-all", record.Inconclusive, `an old lock is in the way.*started once more`},
+		{`"parent", "refuses"`, "kill-all", record.Violation, `log has a gap.*cannot restart with its own data`},
+		{`"leaves"`, "none", record.Violation, `exit status 0.*enough for now.*no fault was active`},
+		{`"parent", "quits"`, "none", record.Violation, `enough for now.*restarted by its own parent`},
+		{`"parent", "leaves"`, "none", record.Pass, `processes: The server on n1 exited .exit status 0. and was restarted`},
 	} {
 		t.Run(c.how, func(t *testing.T) {
 			t.Parallel()
@@ -84,7 +84,7 @@ func TestStopAtAFailedFirstStartInNamespaces(t *testing.T) {
 			t.Parallel()
 			code, out := run(t, `"fragile"`, "--faults", "kill@mkdir tables=first-start+process",
 				fmt.Sprint("--stop-at-violation=", stop))
-			require.Equal(t, checker.Unavailable.ExitCode(), code, out)
+			require.Equal(t, record.Unavailable.ExitCode(), code, out)
 			require.Contains(t, out, "during the first start")
 			require.Equal(t, !stop, strings.Contains(out, "warm up"), out)
 		})

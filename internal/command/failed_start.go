@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/shard"
 	"coup/internal/results/archive"
 	"coup/internal/results/report"
@@ -44,7 +44,7 @@ func (a *app) recordFailedStart(cmd *cobra.Command, began time.Time, message str
 	if dir, err := rundir.Latest(root); latest.Dir == "" && err == nil {
 		latest = archive.At(dir)
 	}
-	if latest.Verdict != string(checker.Pass) || latest.Started.After(began) {
+	if latest.Verdict != string(record.Pass) || latest.Started.After(began) {
 		return
 	}
 	system, _ := cmd.Flags().GetString("system")
@@ -55,8 +55,8 @@ func (a *app) recordFailedStart(cmd *cobra.Command, began time.Time, message str
 		return
 	}
 	_ = report.Series{Info: rundir.Info{Name: cmd.Name(), Started: began.UTC(), Options: options},
-		Verdict: checker.Harness, Line: "The test could not start.",
-		Findings: []report.Finding{{Name: cmd.CommandPath(), Verdict: checker.Harness, Reasons: []string{message}}},
+		Verdict: record.Harness, Line: "The test could not start.",
+		Findings: []report.Finding{{Name: cmd.CommandPath(), Verdict: record.Harness, Reasons: []string{message}}},
 	}.Write(dir) // the message has been printed
 	_ = web.WriteIndex(results)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/series"
 	"coup/internal/campaign/shard"
 	"coup/internal/results/failurerecord"
@@ -21,8 +22,8 @@ func TestASweepRecordsAFailureBeforeItsEnd(t *testing.T) {
 	f := sweepFlags{app: testApp(), results: t.TempDir(), begun: time.Now(),
 		record: &shard.Record{Shard: shard.Shard{Number: 1, Of: 1}, Command: []string{"sweep"}}}
 	cmd := f.app.newSweep()
-	soFar := series.Report{Verdict: checker.Violation,
-		Runs: []series.Run{{Verdict: checker.Violation, DistinctFailures: []checker.Failure{{Signature: "lost write"}}}}}
+	soFar := series.Report{Verdict: record.Violation,
+		Runs: []series.Run{{Verdict: record.Violation, DistinctFailures: []checker.Failure{{Signature: "lost write"}}}}}
 	requireRuns := func(runs int) {
 		record, err := failurerecord.Load(f.results)
 		require.NoError(t, err)
@@ -38,7 +39,7 @@ func TestASweepRecordsAFailureBeforeItsEnd(t *testing.T) {
 	require.NoError(t, shard.WriteSeries(all, merged, f.results))
 	_, latest, err := rundir.LatestVerdict(f.results)
 	require.NoError(t, err)
-	require.Equal(t, checker.Violation, latest.Verdict)
+	require.Equal(t, record.Violation, latest.Verdict)
 	f.rememberSweep(cmd, "", soFar.AddTo)
 	requireRuns(1)
 }

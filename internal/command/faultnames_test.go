@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/command/launch"
 	"coup/internal/results/report"
 	"coup/nemesis"
@@ -21,9 +22,9 @@ func TestRenamedFaultsArePrintedByTheirNewNamesAndStoredByTheirOldOnes(t *testin
 			require.Equal(t, old+":2", nemesis.Spell(faults[0]), "as in run.json")
 			require.Equal(t, name+":2", launch.Spell(faults, nil))
 		}
-		evidence := checker.Evidence{Plan: []checker.Plan{{Fault: old, Count: 1}},
-			Faults:   []checker.Fault{{Name: old, Attempt: checker.Installed, Healing: checker.NotHealed, Breach: "it voted"}},
-			Timeline: checker.Timeline{Load: 1, Quiet: 2, Final: 3, End: 4}}
+		evidence := record.Evidence{Plan: []record.Plan{{Fault: old, Count: 1}},
+			Faults:   []record.Fault{{Name: old, Attempt: record.Installed, Healing: record.NotHealed, Breach: "it voted"}},
+			Timeline: record.Timeline{Load: 1, Quiet: 2, Final: 3, End: 4}}
 		verdict := checker.Judge(t.Context(), evidence, checker.Options{})
 		require.Equal(t, []string{old}, verdict.Scope.Injected, "as in verdict.json")
 

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/command/cli"
 	"coup/internal/results/report"
 )
@@ -66,15 +67,15 @@ func TestASearchStandsForTheRunOfItsFailure(t *testing.T) {
 	fresh := checker.Failure{Title: "new", Signature: "outage", In: "../a", Proof: []string{"x"}}
 	last := checker.Failure{Title: "last", Signature: "stale value", In: "../b", Proof: []string{"x"}}
 	verdictOf := func(failures ...checker.Failure) *checker.Report {
-		return &checker.Report{Verdict: checker.Violation, DistinctFailures: failures}
+		return &checker.Report{Verdict: record.Violation, DistinctFailures: failures}
 	}
 	search := filepath.Join(results, "search")
 	require.NoError(t, os.Mkdir(search, 0o755))
-	require.NoError(t, report.Series{Verdict: checker.Violation, Checked: verdictOf(known, fresh, last)}.Write(search))
+	require.NoError(t, report.Series{Verdict: record.Violation, Checked: verdictOf(known, fresh, last)}.Write(search))
 	for name, verdict := range map[string]*checker.Report{"a": verdictOf(known, fresh), "b": verdictOf(last)} {
 		dir := filepath.Join(results, name)
 		require.NoError(t, os.Mkdir(dir, 0o755))
-		require.NoError(t, report.Series{Verdict: checker.Violation, Checked: verdict}.Write(dir))
+		require.NoError(t, report.Series{Verdict: record.Violation, Checked: verdict}.Write(dir))
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "run.json"), []byte(`{"schema":1}`), 0o644))
 	}
 	for number, want := range map[string]string{"": "new", "1": "known", "2": "new", "3": "last"} {

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/net/html"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/command/terminal"
 	"coup/internal/judge"
@@ -46,9 +47,9 @@ func hostileRun(t *testing.T, results string) (dir string, judged checker.Report
 	began := time.Now().Add(-time.Hour)
 	info := rundir.Info{
 		Name: "run", Environment: "netns", Command: []string{"coup", hostile}, Started: began, Clock: began, Options: options,
-		Versions: map[string]string{hostile: hostile}, Plan: []checker.Plan{{Fault: hostile, Count: 1}},
+		Versions: map[string]string{hostile: hostile}, Plan: []record.Plan{{Fault: hostile, Count: 1}},
 		Problems: []string{hostile},
-		Findings: []checker.Reason{{Verdict: checker.Violation, Checker: hostile, Text: long, Details: []string{long},
+		Findings: []record.Reason{{Verdict: record.Violation, Checker: hostile, Text: long, Details: []string{long},
 			At: 2 * time.Second}},
 	}
 	run, err := rundir.Create(filepath.Join(results, "runs"), info)
@@ -74,18 +75,18 @@ func hostileRun(t *testing.T, results string) (dir string, judged checker.Report
 	fault := nemesis.Event{ID: 1, Fault: hostile, Phase: nemesis.Install, Start: at, End: at}
 	fault.Result, fault.Targets, fault.Reason = nemesis.ResultSkipped, []string{hostile}, long
 	require.NoError(t, run.Fault(fault))
-	require.NoError(t, run.Observation(checker.Observation{Asked: at, Time: at, Node: hostile, Role: "leader", Term: 1}))
+	require.NoError(t, run.Observation(record.Observation{Asked: at, Time: at, Node: hostile, Role: "leader", Term: 1}))
 	log := filepath.Join(run.Dir(), "nodes", "<script>n1", "node.log")
 	require.NoError(t, os.MkdirAll(filepath.Dir(log), 0o755))
 	require.NoError(t, os.WriteFile(log, []byte(began.Add(time.Second).Format(time.RFC3339Nano)+" "+long), 0o644))
 	ended := began.Add(3 * time.Second)
-	info.Ended, info.Timeline = &ended, checker.Timeline{Load: time.Second, End: 3 * time.Second}
+	info.Ended, info.Timeline = &ended, record.Timeline{Load: time.Second, End: 3 * time.Second}
 	require.NoError(t, run.Close())
 	_, err = run.Seal(info)
 	require.NoError(t, err)
 	judged, err = report.Check(t.Context(), run.Dir())
 	require.NoError(t, err)
-	require.Equal(t, checker.Violation, judged.Verdict)
+	require.Equal(t, record.Violation, judged.Verdict)
 	return run.Dir(), judged
 }
 

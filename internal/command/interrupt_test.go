@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/results/rundir"
 )
 
@@ -42,7 +42,7 @@ func TestARunOutlivesItsReader(t *testing.T) {
 	run, out := underWay(t, results)
 	require.NoError(t, out.Close())
 	require.Error(t, run.Wait())
-	require.Equal(t, checker.Inconclusive.ExitCode(), run.ProcessState.ExitCode(), run.ProcessState)
+	require.Equal(t, record.Inconclusive.ExitCode(), run.ProcessState.ExitCode(), run.ProcessState)
 	_, report, err := rundir.LatestVerdict(results)
 	require.NoError(t, err)
 	require.Contains(t, fmt.Sprint(report.Reasons), "Interrupted")

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/command/cli"
 	"coup/internal/command/terminal"
 	"coup/internal/format"
@@ -59,7 +59,7 @@ a JSON record as its time, level, message and fields. For the raw text, pipe the
 			from, to := middle-around, middle+around
 			if !cmd.Flags().Changed("at") {
 				from = min(0, info.Started.Sub(info.LogClock()))
-				to = checker.Never
+				to = record.Never
 			}
 			lines, untimed, err := rundir.Logs(dir, info, from, to)
 			if err != nil {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/shard"
 	"coup/internal/command/cli"
@@ -104,7 +104,7 @@ func put(t *testing.T, path, text string) {
 
 func mergeFour(t *testing.T, is odd) (code int, text string, want int, message string) {
 	results := t.TempDir()
-	do := func(number int, verdict checker.Verdict, ended bool) {
+	do := func(number int, verdict record.Verdict, ended bool) {
 		r := shard.Record{Shard: shard.Shard{Number: number, Of: 4}, Command: []string{"batch"}, Began: time.Now()}
 		require.NoError(t, r.Begin(results, func(string) string { return "tonight" }))
 		if r.Ended = ended; ended {
@@ -118,19 +118,19 @@ func mergeFour(t *testing.T, is odd) (code int, text string, want int, message s
 		switch {
 		case number != 3 || is == missing:
 			if number != 3 {
-				do(number, checker.Pass, true)
+				do(number, record.Pass, true)
 			}
 		case is == stuck:
 			do(number, "", false)
 		case is == damaged:
 			put(t, filepath.Join(results, shard.Dir, "batch-3-of-4.json"), `{"schema":1,`)
 		case is == repeated:
-			do(number, checker.Violation, true)
-			do(number, checker.Pass, true)
+			do(number, record.Violation, true)
+			do(number, record.Pass, true)
 			want, message = 1, "started 2 times"
 		default:
-			do(number, checker.Verdict(is), true)
-			want, message = checker.Verdict(is).ExitCode(), "cell 3"
+			do(number, record.Verdict(is), true)
+			want, message = record.Verdict(is).ExitCode(), "cell 3"
 		}
 	}
 	code, text = runCommandLine(t, "merge", results)
@@ -244,7 +244,7 @@ func soakFour(t *testing.T, is odd) (code int, text string, want int, message st
 			window(number, "pass")
 		default:
 			window(number, is)
-			want, message = checker.Verdict(is).ExitCode(), "Window 3: It was so."
+			want, message = record.Verdict(is).ExitCode(), "Window 3: It was so."
 		}
 	}
 	if is == stuck {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/shard"
 	"coup/internal/command/cli"
 	"coup/internal/command/terminal"
@@ -104,7 +104,7 @@ func printShards(t *terminal.Terminal, all []shard.Record) {
 		case r.Cells != nil:
 			failed, took = fmt.Sprint(len(r.Cells.Broken())), r.Cells.Took
 		case r.Series != nil:
-			failed, took = format.Count(len(r.Series.Runs)-r.Series.Tally()[checker.Pass]), r.Series.Took
+			failed, took = format.Count(len(r.Series.Runs)-r.Series.Tally()[record.Pass]), r.Series.Took
 		}
 		if !r.Ended && (r.Sweep != nil || r.Series != nil || r.Cells != nil) {
 			failed += ", incomplete"
@@ -139,7 +139,7 @@ func (a *app) printMerged(t *terminal.Terminal, all []shard.Record, results stri
 	if merged, ok := shard.MergeSeries(all); ok {
 		t.Printf("%s\n  %s\n\n", t.Table(merged.Kinds()), merged.Summary())
 		for i, run := range merged.Runs {
-			if run.Verdict != checker.Pass {
+			if run.Verdict != record.Pass {
 				t.Printf("%s", a.seriesLine(run, run.Took, i+1))
 			}
 		}

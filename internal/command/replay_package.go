@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster/memory"
 	"coup/internal/campaign/exactreplay"
 	"coup/internal/campaign/replay"
@@ -97,7 +98,7 @@ func printTestReplay(ctx context.Context, done exactreplay.Outcome, reproduced b
 func notReproduced(t *terminal.Terminal, done exactreplay.Outcome, difference string) error {
 	t.Printf("\n%s\n", t.Paint(terminal.Bold, "The run was not reproduced."))
 	t.Wrapf("%s", difference)
-	return cli.ExitCode(checker.Worst(done.Verdict, checker.Inconclusive).ExitCode())
+	return cli.ExitCode(record.Worst(done.Verdict, record.Inconclusive).ExitCode())
 }
 
 // exactly returns a recording of the same failure that replays exactly, if that is possible. A run of plain "go test"

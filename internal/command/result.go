@@ -2,6 +2,7 @@ package command
 
 import (
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/search"
 	"coup/internal/command/terminal"
 	"coup/internal/judge/clusters"
@@ -19,12 +20,12 @@ type runResult struct {
 
 // A clusterResult describes one cluster of a run.
 type clusterResult struct {
-	Run     string          `json:"run,omitempty"` // its directory
-	Nodes   int             `json:"nodes"`
-	Seed    uint64          `json:"seed"`
-	Verdict checker.Verdict `json:"verdict"`
-	Ignored string          `json:"ignored,omitempty"` // why its verdict does not count
-	Role    clusters.Role   `json:"role,omitempty"`
+	Run     string         `json:"run,omitempty"` // its directory
+	Nodes   int            `json:"nodes"`
+	Seed    uint64         `json:"seed"`
+	Verdict record.Verdict `json:"verdict"`
+	Ignored string         `json:"ignored,omitempty"` // why its verdict does not count
+	Role    clusters.Role  `json:"role,omitempty"`
 }
 
 // resultOfSearch returns the runResult of a search, with a list of its clusters.

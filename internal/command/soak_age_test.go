@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/soak"
 	"coup/internal/checker/growth"
 )
@@ -78,7 +78,7 @@ func TestASoakShowsWhatAgeDoesInNamespaces(t *testing.T) {
 			dir := t.TempDir()
 			describe(dir, bug)
 			_, verdict := coupIn(t, dir, command+" --duration 14s")
-			require.Equal(t, map[string]checker.Verdict{"leak": checker.Inconclusive, "none": checker.Pass}[bug], verdict)
+			require.Equal(t, map[string]record.Verdict{"leak": record.Inconclusive, "none": record.Pass}[bug], verdict)
 			text, err := os.ReadFile(filepath.Join(dir, "results", "runs", "latest", "soak.json"))
 			require.NoError(t, err)
 			var report soak.Report
@@ -97,11 +97,11 @@ func TestASoakShowsWhatAgeDoesInNamespaces(t *testing.T) {
 		dir := t.TempDir()
 		describe(dir, "stale")
 		_, verdict := coupIn(t, dir, command+" --duration 1m")
-		require.Equal(t, checker.Violation, verdict)
+		require.Equal(t, record.Violation, verdict)
 		failed, err := filepath.EvalSymlinks(filepath.Join(dir, "results", "runs", "latest"))
 		require.NoError(t, err)
-		requireSameVerdict(t, dir, "replay --budget 2s "+failed, checker.Violation)
+		requireSameVerdict(t, dir, "replay --budget 2s "+failed, record.Violation)
 		describe(dir, "none")
-		requireSameVerdict(t, dir, "replay --budget 2s "+failed, checker.Pass)
+		requireSameVerdict(t, dir, "replay --budget 2s "+failed, record.Pass)
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/exactreplay"
 	"coup/internal/command/cli"
 	"coup/internal/command/terminal"
@@ -66,7 +67,7 @@ func (f *sweepFlags) sweepTest(cmd *cobra.Command, name string) (err error) {
 			t.Wrapf("The test calls Simulate %d times, and only the first call is swept, so the sweep cannot pass. "+
 				"Give each call its own subtest, and select one with --run.", done.OtherCalls+1)
 		}
-		if done.Failed() || done.Verdict == checker.Inconclusive && total.Verdicts[done.Verdict] == 1 {
+		if done.Failed() || done.Verdict == record.Inconclusive && total.Verdicts[done.Verdict] == 1 {
 			t.Printf("%s", seedSummary(t, done))
 		}
 		t.Status(time.Since(begun), total.Verdicts.String())
@@ -111,7 +112,7 @@ func seedSummary(t *terminal.Terminal, done exactreplay.Outcome) string {
 	if done.Report != "" {
 		dir := format.Quote(terminal.RelativePath(filepath.Dir(done.Report)))
 		text += fmt.Sprintf("  report  %s\n  repeat  %s replay %s\n", terminal.RelativePath(done.Report), t.Program, dir)
-		if done.Verdict != checker.Inconclusive {
+		if done.Verdict != record.Inconclusive {
 			text += fmt.Sprintf("  reduce  %s bisect %s\n", t.Program, dir)
 		}
 	}

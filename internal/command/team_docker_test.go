@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/docker"
 	"coup/internal/testing/dockerlock"
 )
@@ -42,6 +42,6 @@ client = [%[1]q, "client"]`, program))
 	}
 	var result runResult
 	require.NoError(t, json.Unmarshal(out, &result), messages.String())
-	require.Equal(t, checker.Pass, result.Report.Verdict, messages.String())
+	require.Equal(t, record.Pass, result.Report.Verdict, messages.String())
 	require.Greater(t, len(result.Clusters), 1, messages.String())
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/search"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
@@ -78,11 +78,11 @@ client = ["%[1]s", "client"]`, program, outside, script))
 		result, _, _ := run(t, fmt.Sprintf(`for f in %[1]s $TMPDIR/new; do [ -e $f ] || echo {data} >$f; `+
 			`grep -qx {data} $f; done; for f in %[1]s.pid $TMPDIR/seed %[2]s; do [ -e $f ]; [ ! -L $f ]; done`,
 			mark, filepath.Dir(filepath.Dir(program))))
-		require.Equal(t, checker.Pass, result.Report.Verdict)
+		require.Equal(t, record.Pass, result.Report.Verdict)
 		require.Len(t, result.Clusters, 3)
 		require.Equal(t, result.Clusters[0].Run, result.Run)
 		for _, c := range result.Clusters {
-			require.Contains(t, []checker.Verdict{checker.Pass, checker.Inconclusive}, c.Verdict)
+			require.Contains(t, []record.Verdict{record.Pass, record.Inconclusive}, c.Verdict)
 		}
 		require.NoFileExists(t, mark)
 	})
@@ -92,22 +92,22 @@ client = ["%[1]s", "client"]`, program, outside, script))
 			`timeout 25 sh -c "until ls $work | grep -qx token; do sleep 0.1; done"; }`)
 		require.NoFileExists(t, filepath.Join(latest, "../../../own"))
 		require.Len(t, result.Clusters, 3)
-		require.Equal(t, checker.Pass, result.Report.Verdict)
+		require.Equal(t, record.Pass, result.Report.Verdict)
 	})
 	t.Run("a system that writes elsewhere runs alone", func(t *testing.T) {
 		result, _, output := run(t, `date >>$out/starts`)
-		require.Equal(t, checker.Pass, result.Report.Verdict)
+		require.Equal(t, record.Pass, result.Report.Verdict)
 		require.Empty(t, result.Clusters)
 		require.Regexp(t, `runs alone, because the system writes to /\S+, outside`, output)
 	})
 	t.Run("a refused write is seen, whatever the node says", func(t *testing.T) {
 		result, _, output := run(t, `[ -w $out ] || touch $out/state 2>/dev/null`)
-		require.Equal(t, checker.Pass, result.Report.Verdict)
+		require.Equal(t, record.Pass, result.Report.Verdict)
 		require.Regexp(t, `cluster 2 is ruled out: the system writes to /\S+, outside`, output)
 	})
 	t.Run("a violation in an additional cluster fails the run", func(t *testing.T) {
 		result, latest, _ := run(t, `[ -w $out ] || rm -f {data}/log`) // only the first cluster may write there
-		require.Equal(t, checker.Violation, result.Report.Verdict)
+		require.Equal(t, record.Violation, result.Report.Verdict)
 		require.NotEqual(t, result.Clusters[0].Run, result.Run)
 		require.FileExists(t, filepath.Join(latest, "history.jsonl"))
 	})

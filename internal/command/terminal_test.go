@@ -13,6 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/progress"
+	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/history"
 	"coup/internal/command/terminal"
 	"coup/internal/run/runner"
@@ -59,28 +62,28 @@ func story(t *terminal.Terminal) {
 
 func failing() checker.Report {
 	return checker.Report{
-		Verdict: checker.Unavailable,
-		Reasons: []checker.Reason{{Verdict: checker.Unavailable, Checker: "run",
+		Verdict: record.Unavailable,
+		Reasons: []record.Reason{{Verdict: record.Unavailable, Checker: "run",
 			Text: "No quiet within 15s of healing: n1 knows no leader in term 9, although all of the others have answered that they follow n5 in term 9."}},
 		Checkers: []checker.Result{
-			{Name: "linearizability", Verdict: checker.Pass, Summary: "12,354 operations on 61 keys are linearizable."},
-			{Name: "availability", Verdict: checker.Unavailable, Summary: "No quiet after healing."},
+			{Name: "linearizability", Verdict: record.Pass, Summary: "12,354 operations on 61 keys are linearizable."},
+			{Name: "availability", Verdict: record.Unavailable, Summary: "No quiet after healing."},
 		},
 		Faults: []checker.FaultCount{{Fault: "isolate-leader", Planned: 2, Installed: 2, Healed: 2}},
-		Coverage: checker.Coverage{Rows: []checker.CoverageRow{{
+		Coverage: progress.Coverage{Rows: []progress.CoverageRow{{
 			Fault: "isolate-leader", Windows: 2, InForce: 8100 * time.Millisecond,
-			Read: checker.Count{Invoked: 600, OK: 543}, Write: checker.Count{Invoked: 300, OK: 222},
-			CAS:     checker.Count{Invoked: 280, OK: 199},
+			Read: progress.Count{Invoked: 600, OK: 543}, Write: progress.Count{Invoked: 300, OK: 222},
+			CAS:     progress.Count{Invoked: 280, OK: 199},
 			OKAfter: 3210,
 		}}},
-		Stats: checker.Stats{Invoked: 14_000,
-			Ops: []checker.OpStats{
+		Stats: stats.Stats{Invoked: 14_000,
+			Ops: []stats.OpStats{
 				{F: history.Read, Invoked: 5000, OK: 4990, Fail: 10, P50: 900 * time.Microsecond, P99: 21 * time.Millisecond,
 					Max: 1400 * time.Millisecond},
 				{F: history.Write, Invoked: 4000, OK: 3990, Info: 10, P50: 2300 * time.Microsecond, P99: 44 * time.Millisecond,
 					Max: 1500 * time.Millisecond},
 			},
-			Gap: checker.Span{From: 0, To: 1200 * time.Millisecond},
+			Gap: record.Span{From: 0, To: 1200 * time.Millisecond},
 		},
 	}
 }

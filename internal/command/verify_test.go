@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/command/testbed"
 	"coup/internal/run/runner"
 	"coup/nemesis"
@@ -22,7 +22,7 @@ func TestVerifyCannotPassInASimulatorThatWasNotAskedFor(t *testing.T) {
 	e, err := f.chooseEnvironment(cmd)
 	require.NoError(t, err)
 	require.NoError(t, f.fit(cmd, e))
-	findings := func() []checker.Reason {
+	findings := func() []record.Reason {
 		info, err := runner.Setup{Options: f.Options, System: f.System, Skipped: f.Skipped}.Info(time.Now())
 		require.NoError(t, err)
 		return info.Findings
@@ -32,7 +32,7 @@ func TestVerifyCannotPassInASimulatorThatWasNotAskedFor(t *testing.T) {
 	e.Why = "docker cannot be used"
 	f.requireSkipped(e)
 	require.Len(t, findings(), 1)
-	require.Equal(t, checker.Inconclusive, findings()[0].Verdict)
+	require.Equal(t, record.Inconclusive, findings()[0].Verdict)
 	require.Contains(t, findings()[0].Text, e.Why)
 	require.Contains(t, findings()[0].Waiver, "--env sim")
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 )
 
 // Catches workers that share a network or the files that their nodes publish, and a verdict that cannot be derived
@@ -38,7 +38,7 @@ client = ["sh", "-c", "(sleep 2; cat token >> %[2]s) >/dev/null 2>&1 & exec %[1]
 		}
 		require.NoError(t, err, messages.String())
 		require.NoError(t, json.Unmarshal(out, &result))
-		require.Equal(t, checker.Pass, result.Report.Verdict)
+		require.Equal(t, record.Pass, result.Report.Verdict)
 		return result
 	}
 	ran := coup("run", "--workers", "2", "--env", "netns", "--nodes", "1",

@@ -8,14 +8,14 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/nemesis"
 )
 
 // aim sets Missed on each fault that was meant for a leader or a follower and hit a node in the other role. It uses the
 // leaders that the nodes reported when the fault chose its targets, and the recorded status observations. It also sets
 // Missed on each fault that reports itself as untested.
-func aim(faults []checker.Fault, events []nemesis.Event, observations []checker.Observation) {
+func aim(faults []record.Fault, events []nemesis.Event, observations []record.Observation) {
 	untestedAtHealing := map[int]string{} // by ID
 	for _, e := range events {
 		if e.Phase == nemesis.Heal && e.Untested != "" {
@@ -31,7 +31,7 @@ func aim(faults []checker.Fault, events []nemesis.Event, observations []checker.
 		}
 		f.Missed = cmp.Or(f.Missed, untestedAtHealing[f.ID])
 		role := nemesis.RoleOf(events[at])
-		if role.Is == "" || f.Attempt == checker.Skipped || len(f.Targets) == 0 {
+		if role.Is == "" || f.Attempt == record.Skipped || len(f.Targets) == 0 {
 			continue
 		}
 		leaders := events[at].Led()
@@ -53,8 +53,8 @@ func aim(faults []checker.Fault, events []nemesis.Event, observations []checker.
 
 // Missed reports whether a fault missed its intended target, given its install event and all observations since the run
 // began.
-func Missed(install nemesis.Event, observations []checker.Observation) bool {
-	faults := []checker.Fault{Installed(install)}
+func Missed(install nemesis.Event, observations []record.Observation) bool {
+	faults := []record.Fault{Installed(install)}
 	aim(faults, []nemesis.Event{install}, observations)
 	return faults[0].Missed != ""
 }
@@ -67,7 +67,7 @@ type leadership struct {
 }
 
 // leadersAt returns the leaderships that overlap the period from from to to.
-func leadersAt(observations []checker.Observation, from, to time.Duration) (all []leadership) {
+func leadersAt(observations []record.Observation, from, to time.Duration) (all []leadership) {
 	latest := map[string]int{} // by node
 	for _, o := range observations {
 		if i, leads := latest[o.Node]; leads {
@@ -91,10 +91,10 @@ const settled = time.Second
 
 // alone returns the only node that led before a fault and kept leading afterwards, so that no other node can have been
 // the leader. It returns "" if there is no such node.
-func alone(all []leadership, observations []checker.Observation, installed time.Duration) string {
+func alone(all []leadership, observations []record.Observation, installed time.Duration) string {
 	until := installed + settled
 	for _, l := range all {
-		later := func(o checker.Observation) bool { return o.Asked < until && o.Term > l.term }
+		later := func(o record.Observation) bool { return o.Asked < until && o.Term > l.term }
 		if len(all) == 1 && l.to > until && !slices.ContainsFunc(observations, later) {
 			return l.node
 		}

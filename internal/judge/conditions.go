@@ -20,7 +20,7 @@ import (
 const rivalNotice = 5 * time.Second
 
 // mayFollow reports whether a reason is a failure that did not show before a time.
-func mayFollow(r checker.Reason, since time.Duration) bool {
+func mayFollow(r record.Reason, since time.Duration) bool {
 	return failure.IsSymptom(r) && (r.Anomaly == nil || r.Anomaly.At == 0 || r.Anomaly.At >= since)
 }
 
@@ -29,7 +29,7 @@ func doubtUnseenSyncs(events []nemesis.Event, report *checker.Report) {
 	for _, e := range events {
 		for _, process := range e.Processes {
 			if process.Lost != nil && process.Lost.UnseenSyncs {
-				castDoubt(report, func(r checker.Reason) bool { return mayFollow(r, e.Start) }, doubt.UnseenSyncs,
+				castDoubt(report, func(r record.Reason) bool { return mayFollow(r, e.Start) }, doubt.UnseenSyncs,
 					"The program never called fsync, and coup cannot see sync(2) or syncfs(2) on this machine. If the "+
 						"program relies on those, run with --lose-unsynced=false.")
 				return
@@ -40,17 +40,17 @@ func doubtUnseenSyncs(events []nemesis.Event, report *checker.Report) {
 
 // doubtRivalPrimaries makes a violation of a declared guarantee inconclusive if it concerns a period in which an
 // endpoint led to two primaries. The failover that would allow a loss then has no known time.
-func doubtRivalPrimaries(observations []checker.Observation, report *checker.Report) {
+func doubtRivalPrimaries(observations []record.Observation, report *checker.Report) {
 	for i, o := range observations {
 		if o.Rival == "" {
 			continue
 		}
 		until := record.Never
-		ends := func(later checker.Observation) bool { return later.Node == o.Node && later.Rival == "" }
+		ends := func(later record.Observation) bool { return later.Node == o.Node && later.Rival == "" }
 		if n := slices.IndexFunc(observations[i:], ends); n >= 0 {
 			until = observations[i+n].Time
 		}
-		concerns := func(r checker.Reason) bool {
+		concerns := func(r record.Reason) bool {
 			return r.Checker == checker.NameConsistency && mayFollow(r, o.Asked-rivalNotice) &&
 				(r.Anomaly == nil || r.Anomaly.Since <= until)
 		}
@@ -64,8 +64,8 @@ func doubtRivalPrimaries(observations []checker.Observation, report *checker.Rep
 func doubtDelayedReplica(ops []history.Op, report *checker.Report) {
 	for _, op := range ops {
 		if why, delayed := strings.CutPrefix(op.Error, history.ErrorDelayedReplica+": "); delayed {
-			unread := func(r checker.Reason) bool {
-				return r.Verdict == checker.Unavailable && r.Anomaly != nil && r.Anomaly.Kind == record.AnomalyOperationOutage
+			unread := func(r record.Reason) bool {
+				return r.Verdict == record.Unavailable && r.Anomaly != nil && r.Anomaly.Kind == record.AnomalyOperationOutage
 			}
 			castDoubt(report, unread, doubt.DelayedReplica, "The replicas could not be compared, because "+why+
 				". Remove the delay, or set --op-timeout above it.")

@@ -15,7 +15,7 @@ import (
 
 func TestAnUnusableControlIsNamed(t *testing.T) {
 	warnings := func(dir string) string {
-		report := checker.Report{DistinctFailures: []checker.Failure{{}}, Scope: &checker.Scope{}}
+		report := checker.Report{DistinctFailures: []checker.Failure{{}}, Scope: &record.Scope{}}
 		noteUnusableControl(dir, &report)
 		return strings.Join(record.Warnings(report.Scope), " ")
 	}

@@ -1,15 +1,15 @@
 package judge
 
 import (
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster/crashpoint"
 	"coup/nemesis"
 )
 
 // crashHits returns the hits that an event records.
-func crashHits(e nemesis.Event) (hits []checker.CrashHit) {
+func crashHits(e nemesis.Event) (hits []record.CrashHit) {
 	for _, c := range e.CrashPoint.Hits() {
-		hit := checker.CrashHit{Node: c.Node, Point: c.Hit.Point, At: e.Start, Others: c.Scope != "",
+		hit := record.CrashHit{Node: c.Node, Point: c.Hit.Point, At: e.Start, Others: c.Scope != "",
 			ProcessOnly: c.Hit.Mode == crashpoint.Process}
 		if nemesis.Recorded(e).SearchesCrashPoints() {
 			hit.Repeat = c.Spell()

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
@@ -15,7 +16,7 @@ func TestAFailureAfterAnUncommonLossHasANote(t *testing.T) {
 	notes := func(options string, lost cluster.LostData, failures ...checker.Failure) []string {
 		kill := nemesis.Event{Outcome: nemesis.Outcome{Processes: map[string]cluster.ProcessState{"n1": {Lost: &lost}}}}
 		info := rundir.Info{Options: []byte(options), ImageFailures: []rundir.ImageFailure{{Events: []nemesis.Event{kill}}}}
-		report := checker.Report{Scope: &checker.Scope{}, DistinctFailures: failures}
+		report := checker.Report{Scope: &record.Scope{}, DistinctFailures: failures}
 		noteStrictDisks(rundir.Record{Info: info}, &report)
 		return report.Scope.Notes
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // countDisruptions returns what the cluster of a checked run went through. all holds the run's actions.
-func countDisruptions(e checker.Evidence, all []actions.Action, r checker.Report) *record.Disruptions {
+func countDisruptions(e record.Evidence, all []actions.Action, r checker.Report) *record.Disruptions {
 	d := new(record.Disruptions)
 	tookLeader := map[time.Duration]bool{} // by the beginning of the fault
 	for _, a := range all {
@@ -72,13 +72,13 @@ func onlyVictim(a actions.Action) (node string, ok bool) {
 	return "", false
 }
 
-func hasOtherNode(observations []checker.Observation, node string) bool {
-	return slices.ContainsFunc(observations, func(o checker.Observation) bool { return o.Node != node })
+func hasOtherNode(observations []record.Observation, node string) bool {
+	return slices.ContainsFunc(observations, func(o record.Observation) bool { return o.Node != node })
 }
 
 // lastSeenLeading reports whether the last status of a node until a time said that it was the leader. Failed status
 // requests count only before begun, because later ones are the effect of the action that began then.
-func lastSeenLeading(observations []checker.Observation, node string, begun, until time.Duration) (leads bool) {
+func lastSeenLeading(observations []record.Observation, node string, begun, until time.Duration) (leads bool) {
 	for i := range observations {
 		if o := &observations[i]; o.Node == node && o.Time <= until && (o.Error == "" || o.Time < begun) {
 			leads = o.Error == "" && o.Role == "leader"

@@ -8,6 +8,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/internal/faultspec"
 	"coup/internal/judge/actions"
 )
@@ -15,7 +16,7 @@ import (
 // Catches a claim of a leader kill or a failover that rests only on the name of a fault.
 func TestDisruptionsCountWhatWasObserved(t *testing.T) {
 	const s = time.Second
-	e := checker.Evidence{Observations: []checker.Observation{
+	e := record.Evidence{Observations: []record.Observation{
 		{Node: "n1", Time: 1 * s, Role: "leader"}, {Node: "n2", Time: 1 * s, Role: "follower"},
 		{Node: "n1", Time: 10*s + 1, Error: "refused"}, {Node: "n2", Time: 11 * s, Role: "leader"},
 	}}
@@ -35,7 +36,7 @@ func TestDisruptionsCountWhatWasObserved(t *testing.T) {
 		kill(15*s, "n1", "n2")}
 	var r checker.Report
 	for _, a := range all {
-		r.Impact = append(r.Impact, checker.Impact{At: a.Begun, Recovery: a.Begun / 100})
+		r.Impact = append(r.Impact, stats.Impact{At: a.Begun, Recovery: a.Begun / 100})
 	}
 	require.Equal(t, &record.Disruptions{Kills: 5, LeaderKills: 3, Partitions: 2,
 		Failovers: map[int64]int{100: 1, 130: 1}},

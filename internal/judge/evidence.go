@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/checker/startup"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
@@ -16,26 +16,26 @@ import (
 // returns nil if there are no logs. members lists the nodes that must have written one. clock is the wall-clock time at
 // which the run's clock was zero, and may be unknown. A further call for the same run reads only the new actions.
 type ActionLogCheck func(dir string, clock time.Time, events []nemesis.Event, members []string,
-	observations []checker.Observation) (*checker.Finding, error)
+	observations []record.Observation) (*record.Finding, error)
 
 // ActionLogs returns the check for one run, or nil. The implementing package, if there is one, replaces it in its init
 // function.
 var ActionLogs = func() ActionLogCheck { return nil }
 
 // Load reads the run in dir, and returns the input of its checkers. Its errors are those of rundir.Read.
-func Load(dir string) (rundir.Info, checker.Evidence, error) {
+func Load(dir string) (rundir.Info, record.Evidence, error) {
 	r, err := rundir.Read(dir)
 	if err != nil {
-		return rundir.Info{}, checker.Evidence{}, err
+		return rundir.Info{}, record.Evidence{}, err
 	}
 	judgeImages(context.Background(), &r)
 	return r.Info, evidenceOf(r, nil), nil
 }
 
 // evidenceOf judges the setup, the proofs of the faults and the incidents of a record. actions may be nil.
-func evidenceOf(r rundir.Record, actions ActionLogCheck) checker.Evidence {
+func evidenceOf(r rundir.Record, actions ActionLogCheck) record.Evidence {
 	info := r.Info
-	e := checker.Evidence{
+	e := record.Evidence{
 		Plan: info.Plan, Timeline: info.Timeline, Stalls: info.Stalls, Jumps: info.Jumps, Endpoints: info.Endpoints,
 		Ops: r.Ops, Observations: r.Observations, Looks: r.Looks, Incidents: slices.Clone(r.Incidents),
 		Problems: slices.Clone(info.Problems), Findings: slices.Clone(info.Findings), Damage: slices.Clone(r.Damage),
@@ -70,7 +70,7 @@ func evidenceOf(r rundir.Record, actions ActionLogCheck) checker.Evidence {
 }
 
 // addCorruption reports each error that is not nil as a harness error.
-func addCorruption(e *checker.Evidence, errs ...error) {
+func addCorruption(e *record.Evidence, errs ...error) {
 	for _, err := range errs {
 		if err != nil {
 			e.Problems = append(e.Problems, fmt.Sprintf("The record is damaged: %v.", err))
@@ -78,7 +78,7 @@ func addCorruption(e *checker.Evidence, errs ...error) {
 	}
 }
 
-func checkActionLogs(e *checker.Evidence, r rundir.Record, events []nemesis.Event, check ActionLogCheck) {
+func checkActionLogs(e *record.Evidence, r rundir.Record, events []nemesis.Event, check ActionLogCheck) {
 	var logging []string
 	if r.Info.Check.ActionLogs {
 		logging = r.Info.Check.Members

@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge/failure"
 	"coup/internal/results/rundir"
 )
 
 // Failures groups the reasons of a run, and labels the failures that the run lists as known.
-func Failures(r rundir.Record, reasons []checker.Reason) []checker.Failure {
+func Failures(r rundir.Record, reasons []record.Reason) []checker.Failure {
 	if !slices.ContainsFunc(reasons, failure.IsSymptom) {
 		return nil
 	}
@@ -68,13 +69,13 @@ func confirm(dir string, failures []checker.Failure, known []checker.KnownFailur
 }
 
 // HistoryFailures returns the distinct failures of a standalone history, which has no faults and no logs.
-func HistoryFailures(reasons []checker.Reason) []checker.Failure {
+func HistoryFailures(reasons []record.Reason) []checker.Failure {
 	return failure.Group(reasons, failure.Run{})
 }
 
 // RecordedFailures returns the distinct failures among the reasons of the run in dir, if its verdict lists none. It is
 // fast, because it reads neither the history nor the logs.
-func RecordedFailures(dir string, reasons []checker.Reason) []checker.Failure {
+func RecordedFailures(dir string, reasons []record.Reason) []checker.Failure {
 	if !slices.ContainsFunc(reasons, failure.IsSymptom) {
 		return nil
 	}

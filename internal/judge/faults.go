@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/judge/proof"
 	"coup/internal/nemesis/faultname"
@@ -16,7 +16,7 @@ import (
 
 // JoinFaults pairs each fault's install and heal events, and returns the faults in the order in which they started. If
 // some events are inconsistent, it returns an error together with the remaining faults.
-func JoinFaults(events []nemesis.Event) (faults []checker.Fault, err error) {
+func JoinFaults(events []nemesis.Event) (faults []record.Fault, err error) {
 	at := make(map[int]int) // by ID
 	for _, e := range events {
 		i, known := at[e.ID]
@@ -24,17 +24,17 @@ func JoinFaults(events []nemesis.Event) (faults []checker.Fault, err error) {
 		case e.Phase == nemesis.Install && !known:
 			at[e.ID] = len(faults)
 			faults = append(faults, Installed(e))
-		case e.Phase == nemesis.Heal && known && faults[i].Name == e.Fault && faults[i].Healing == checker.Unhealed:
+		case e.Phase == nemesis.Heal && known && faults[i].Name == e.Fault && faults[i].Healing == record.Unhealed:
 			f := &faults[i]
-			f.To, f.Joint = e.Start, (*checker.JointChanges)(e.Joint)
+			f.To, f.Joint = e.Start, (*record.JointChanges)(e.Joint)
 			f.Breach = cmp.Or(f.Breach, e.Breach)
 			f.CrashHits = append(f.CrashHits, crashHits(e)...)
 			f.Membership = f.Membership.Append(e.Membership)
 			f.Severs = f.Severs && e.Changes == 0 && e.Reason == ""
 			if e.Result == nemesis.ResultHealed {
-				f.Healing, f.Cleared, f.StepError = checker.Healed, e.End, e.StepError()
+				f.Healing, f.Cleared, f.StepError = record.Healed, e.End, e.StepError()
 			} else {
-				f.Healing, f.Reason = checker.NotHealed, e.Reason
+				f.Healing, f.Reason = record.NotHealed, e.Reason
 				f.Abandoned = f.Abandoned || e.Abandoned
 			}
 			f.HungShutdown = f.HungShutdown || e.ShutdownHung()
@@ -50,20 +50,20 @@ func JoinFaults(events []nemesis.Event) (faults []checker.Fault, err error) {
 			err = fmt.Errorf("the %s event of fault %d (%s) matches no earlier event", e.Phase, e.ID, e.Fault)
 		}
 	}
-	slices.SortStableFunc(faults, func(a, b checker.Fault) int { return cmp.Compare(a.Begun, b.Begun) })
+	slices.SortStableFunc(faults, func(a, b record.Fault) int { return cmp.Compare(a.Begun, b.Begun) })
 	return faults, err
 }
 
 // Installed returns the fault as known from its install event alone, whatever the event's result.
-func Installed(e nemesis.Event) checker.Fault {
+func Installed(e nemesis.Event) record.Fault {
 	fault := nemesis.Recorded(e)
 	if fault.Custom() {
 		faultname.Keep(fault.Name)
 	}
-	f := checker.Fault{
-		ID: e.ID, Name: e.Fault, Class: fault.Class, Targets: e.Targets, Attempt: checker.Attempt(e.Result),
-		Healing: checker.Unhealed, Reason: e.Reason, Breach: e.Breach, Begun: e.Start, From: e.End, To: checker.Never,
-		Cleared: checker.Never,
+	f := record.Fault{
+		ID: e.ID, Name: e.Fault, Class: fault.Class, Targets: e.Targets, Attempt: record.Attempt(e.Result),
+		Healing: record.Unhealed, Reason: e.Reason, Breach: e.Breach, Begun: e.Start, From: e.End, To: record.Never,
+		Cleared: record.Never,
 		Clocks:  clocks(e.Clocks), Brief: e.Brief, Effect: nemesis.EffectOf(e), TriggerKills: e.TriggerKills,
 		Routine: fault.Class == nemesis.ClassOperator && len(e.Maintenance) > 0, IntactUntil: e.IntactUntil,
 		HungShutdown: e.ShutdownHung(), Abandoned: e.Abandoned, RestartedFirst: e.RestartedFirst,
@@ -83,7 +83,7 @@ func Installed(e nemesis.Event) checker.Fault {
 		f.Scripted, f.Held = true, e.Shown.Lasts
 	}
 	for _, l := range e.Links {
-		f.Cut = append(f.Cut, checker.Link(l))
+		f.Cut = append(f.Cut, record.Link(l))
 	}
 	// A system's custom fault is not required to record when it changes its links.
 	f.Severs = f.Class == nemesis.ClassNetwork && len(e.Links) > 0 && e.Degradation == nil && e.Kind == nil &&
@@ -92,7 +92,7 @@ func Installed(e nemesis.Event) checker.Fault {
 		f.Down = e.Targets // for network faults, the links are more precise
 	}
 	f.Voters = votersOf(e)
-	f.Membership, f.Isolation = e.Membership, checker.Span(e.Isolation)
+	f.Membership, f.Isolation = e.Membership, record.Span(e.Isolation)
 	f.MayNotTakeEffect = fault.Races || fault.DiscardsUnsynced() || fault.Combines()
 	f.QuorumProven, f.Connections = e.Quorum != nil, e.Connections != nil
 	if f.QuorumProven {
@@ -115,18 +115,18 @@ func Installed(e nemesis.Event) checker.Fault {
 }
 
 // addStages adds the links that a fault has restored, but that were not cut when it was proven.
-func addStages(f *checker.Fault, heal nemesis.Event) {
+func addStages(f *record.Fault, heal nemesis.Event) {
 	for _, l := range heal.Links {
-		if link := checker.Link(l); !slices.Contains(f.Cut, link) {
+		if link := record.Link(l); !slices.Contains(f.Cut, link) {
 			f.CutAtTimes = append(f.CutAtTimes, link)
 		}
 	}
 }
 
 // addCatches adds the links on which an event has caught connections.
-func addCatches(f *checker.Fault, e nemesis.Event) {
+func addCatches(f *record.Fault, e nemesis.Event) {
 	for _, c := range cmp.Or(e.Connections, new(nemesis.Connections)).Catches {
-		if link := checker.Link(c.Link); !slices.Contains(f.Caught, link) {
+		if link := record.Link(c.Link); !slices.Contains(f.Caught, link) {
 			f.Caught = append(f.Caught, link)
 		}
 	}
@@ -160,10 +160,10 @@ func lost(nodes map[string]cluster.ProcessState) string {
 }
 
 // clocks converts the nodes' clock faults to the checkers' representation.
-func clocks(set map[string]cluster.ClockFaults) (all []checker.Clock) {
+func clocks(set map[string]cluster.ClockFaults) (all []record.Clock) {
 	for _, node := range slices.Sorted(maps.Keys(set)) {
 		f := set[node]
-		all = append(all, checker.Clock{Node: node, Rate: cmp.Or(f.Rate, 1), Jump: f.Jump.Abs() + f.Strobe})
+		all = append(all, record.Clock{Node: node, Rate: cmp.Or(f.Rate, 1), Jump: f.Jump.Abs() + f.Strobe})
 	}
 	return all
 }
@@ -171,10 +171,10 @@ func clocks(set map[string]cluster.ClockFaults) (all []checker.Clock) {
 // derive downgrades faults whose evidence does not support their recorded result: an unproven install becomes
 // indeterminate, and an unproven heal becomes not healed. It returns a message for each case in which the evidence
 // contradicts the record.
-func derive(faults []checker.Fault, events []nemesis.Event, info rundir.Info) (problems []string) {
+func derive(faults []record.Fault, events []nemesis.Event, info rundir.Info) (problems []string) {
 	for _, d := range proof.Examine(events, proof.Run{Members: info.Check.Members, Simulated: info.Environment == "sim" &&
 		info.Check.Troubled}) {
-		i := slices.IndexFunc(faults, func(f checker.Fault) bool { return f.ID == d.ID })
+		i := slices.IndexFunc(faults, func(f record.Fault) bool { return f.ID == d.ID })
 		if i < 0 {
 			continue // JoinFaults reports this
 		}
@@ -189,10 +189,10 @@ func derive(faults []checker.Fault, events []nemesis.Event, info rundir.Info) (p
 				rundir.FileFaults, f.Title(), action, inSeconds(cmp.Or(f.Begun, f.From)), d.Text))
 		}
 		switch {
-		case d.Phase == nemesis.Install && f.Attempt == checker.Installed:
-			f.Attempt, f.Reason = checker.Indeterminate, why
-		case d.Phase == nemesis.Heal && f.Healing == checker.Healed:
-			f.Healing, f.Reason, f.Cleared = checker.NotHealed, why, checker.Never
+		case d.Phase == nemesis.Install && f.Attempt == record.Installed:
+			f.Attempt, f.Reason = record.Indeterminate, why
+		case d.Phase == nemesis.Heal && f.Healing == record.Healed:
+			f.Healing, f.Reason, f.Cleared = record.NotHealed, why, record.Never
 		}
 	}
 	return problems

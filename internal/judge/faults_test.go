@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/nemesis"
 )
@@ -18,7 +18,7 @@ func TestAFaultKeepsTheLinksOfItsStagesAndItsQuorumTest(t *testing.T) {
 		{Phase: nemesis.Heal, Outcome: nemesis.Outcome{Links: []cluster.Link{first, last}}},
 	})
 	require.NoError(t, err)
-	require.Equal(t, []checker.Link{checker.Link(first)}, faults[0].CutAtTimes)
+	require.Equal(t, []record.Link{record.Link(first)}, faults[0].CutAtTimes)
 	require.Equal(t, quorum.Voters, faults[0].QuorumVoters)
 	require.Equal(t, quorum.Connected, faults[0].QuorumConnected)
 }

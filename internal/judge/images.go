@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/checker/doubt"
 	"coup/internal/judge/failure"
@@ -29,12 +30,12 @@ func judgeImages(ctx context.Context, r *rundir.Record) {
 		if at < 0 {
 			continue
 		}
-		stored[at] = checker.Reason{} // several failures may have the same time
+		stored[at] = record.Reason{} // several failures may have the same time
 		if len(image.Trials) == 0 || slices.ContainsFunc(image.Trials, lacksRecord) {
 			continue
 		}
 		var found []checker.Failure
-		var symptoms []checker.Reason
+		var symptoms []record.Reason
 		for _, trial := range image.Trials {
 			reasons, ops := trial.Reasons(i.Check.Processes), []history.Op(nil)
 			if trial.Data != nil {
@@ -46,7 +47,7 @@ func judgeImages(ctx context.Context, r *rundir.Record) {
 			}
 		}
 		if len(found) == 0 { // the search has skipped similar images, so this is no pass
-			image.Proof, i.Findings[at].Verdict = nil, checker.Inconclusive
+			image.Proof, i.Findings[at].Verdict = nil, record.Inconclusive
 			i.Findings[at].Doubt = doubt.UnconfirmedImage
 			i.Findings[at].Text += " By the current rules, the record of this crash image proves no failure."
 			continue
@@ -56,19 +57,19 @@ func judgeImages(ctx context.Context, r *rundir.Record) {
 		for _, other := range found[1:] {
 			failure.Absorb(&image.Failure, other)
 		}
-		proof := slices.IndexFunc(symptoms, func(r checker.Reason) bool { return r.Text == image.Proof[0] })
+		proof := slices.IndexFunc(symptoms, func(r record.Reason) bool { return r.Text == image.Proof[0] })
 		i.Findings[at] = image.Reason()
 		i.Findings[at].Anomaly = symptoms[max(proof, 0)].Anomaly
 	}
 }
 
 // groupFailures is like failure.Group, but takes the failures of crash images from the run's record.
-func groupFailures(i rundir.Info, reasons []checker.Reason, run failure.Run) []checker.Failure {
+func groupFailures(i rundir.Info, reasons []record.Reason, run failure.Run) []checker.Failure {
 	var images []checker.Failure
 	others := slices.Clone(reasons)
 	for _, image := range i.ImageFailures {
 		if j := slices.IndexFunc(others, image.HasReason); j >= 0 && len(image.Proof) > 0 {
-			image.Reasons, image.Suspects, others[j].Verdict = []int{j}, slices.Clone(image.Suspects), checker.Pass
+			image.Reasons, image.Suspects, others[j].Verdict = []int{j}, slices.Clone(image.Suspects), record.Pass
 			images = append(images, image.Failure)
 		}
 	}
@@ -82,6 +83,6 @@ func groupFailures(i rundir.Info, reasons []checker.Reason, run failure.Run) []c
 			failures = append(failures, image)
 		}
 	}
-	slices.SortStableFunc(failures, func(a, b checker.Failure) int { return checker.Compare(a.Verdict, b.Verdict) })
+	slices.SortStableFunc(failures, func(a, b checker.Failure) int { return record.Compare(a.Verdict, b.Verdict) })
 	return failures
 }

@@ -33,7 +33,7 @@ func doubtProjectData(files []string, report *checker.Report) {
 			affected[r.Checker] = true
 		}
 	}
-	selected := func(r checker.Reason) bool { return r.Verdict == checker.Violation && affected[r.Checker] }
+	selected := func(r record.Reason) bool { return r.Verdict == record.Violation && affected[r.Checker] }
 	castDoubt(report, selected, doubt.ProjectData, "The nodes worked on copies of "+strings.Join(files, " and ")+
 		", which may hold data from before the run. Make them keep their data in {data}, or move the old data away.")
 }
@@ -45,36 +45,36 @@ func doubtCopiedProgram(since time.Duration, incidents []record.Incident, report
 	if since == 0 || !slices.ContainsFunc(incidents, neverServed) {
 		return
 	}
-	follows := func(r checker.Reason) bool {
+	follows := func(r record.Reason) bool {
 		exited := r.Checker == checker.NameProcesses && r.Anomaly != nil && r.Anomaly.At >= since
-		return failure.IsSymptom(r) && (exited || r.Verdict == checker.Unavailable)
+		return failure.IsSymptom(r) && (exited || r.Verdict == record.Unavailable)
 	}
 	castDoubt(report, follows, doubt.CopiedProgram,
 		"The program was changed during the soak, and coup's copy of the earlier version did not start. Start a new soak.")
 }
 
 // castDoubt makes the selected reasons inconclusive by a rule of package doubt.
-func castDoubt(report *checker.Report, selected func(checker.Reason) bool, rule, why string) {
+func castDoubt(report *checker.Report, selected func(record.Reason) bool, rule, why string) {
 	if !slices.ContainsFunc(report.Reasons, selected) {
 		return
 	}
-	report.Verdict = checker.Inconclusive
+	report.Verdict = record.Inconclusive
 	stillFails := map[string]bool{}
 	for i := range report.Reasons {
 		r := &report.Reasons[i]
 		if selected(*r) {
-			r.Verdict = checker.Inconclusive
+			r.Verdict = record.Inconclusive
 			r.Doubt = rule
 			r.Text = why + " That may explain this: " + r.Text
 		} else if failure.IsSymptom(*r) {
 			stillFails[r.Checker] = true
 		}
-		report.Verdict = checker.Worst(report.Verdict, r.Verdict)
+		report.Verdict = record.Worst(report.Verdict, r.Verdict)
 	}
-	slices.SortStableFunc(report.Reasons, func(a, b checker.Reason) int { return checker.Compare(a.Verdict, b.Verdict) })
+	slices.SortStableFunc(report.Reasons, func(a, b record.Reason) int { return record.Compare(a.Verdict, b.Verdict) })
 	for i, result := range report.Checkers {
-		if !stillFails[result.Name] && (result.Verdict == checker.Violation || result.Verdict == checker.Unavailable) {
-			report.Checkers[i].Verdict = checker.Inconclusive
+		if !stillFails[result.Name] && (result.Verdict == record.Violation || result.Verdict == record.Unavailable) {
+			report.Checkers[i].Verdict = record.Inconclusive
 		}
 	}
 }

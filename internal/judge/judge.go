@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/progress"
+	"coup/checker/record"
 	"coup/internal/judge/actions"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
@@ -26,7 +28,7 @@ type Options struct {
 type Result struct {
 	Dir      string
 	Info     rundir.Info
-	Evidence checker.Evidence // the input of the checkers
+	Evidence record.Evidence // the input of the checkers
 	Report   checker.Report
 }
 
@@ -36,7 +38,7 @@ func Verdict(ctx context.Context, r rundir.Record, o Options) Result {
 	judgeImages(ctx, &r)
 	evidence, options, check := evidenceOf(r, o.actions), r.Info.CheckOptions(), checker.Check
 	if recipe := r.Info.Recipe; recipe != nil {
-		options.Recipe = &checker.Recipe{Name: recipe.Name, ElectionTimeout: recipe.ElectionTimeout}
+		options.Recipe = &progress.Recipe{Name: recipe.Name, ElectionTimeout: recipe.ElectionTimeout}
 	}
 	if o.Quick {
 		options.Workers, options.SkipCrossCheck, check = 1, true, checker.Judge
@@ -69,9 +71,9 @@ func Diagnose(ctx context.Context, dir string) (checker.Report, error) {
 }
 
 // IfStopped returns the quick verdict that the run in dir would get if it were stopped now, without its action logs.
-// now is the time on its clock, and stalls and starved are the lost times so far, as in checker.Evidence.
+// now is the time on its clock, and stalls and starved are the lost times so far, as in record.Evidence.
 func IfStopped(ctx context.Context, dir string, now time.Duration,
-	stalls, starved []checker.Span) (checker.Report, error) {
+	stalls, starved []record.Span) (checker.Report, error) {
 	r, err := rundir.Read(dir)
 	if err != nil {
 		return checker.Report{}, err
@@ -83,7 +85,7 @@ func IfStopped(ctx context.Context, dir string, now time.Duration,
 	r.Info.Timeline.End = now
 	r.Info.Timeline.Interrupted = true
 	r.Info.Check.ActionLogs = false
-	none := func(string, time.Time, []nemesis.Event, []string, []checker.Observation) (*checker.Finding, error) {
+	none := func(string, time.Time, []nemesis.Event, []string, []record.Observation) (*record.Finding, error) {
 		return nil, nil
 	}
 	return Verdict(ctx, r, Options{Quick: true, actions: none}).Report, nil

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/format"
@@ -14,7 +13,7 @@ import (
 )
 
 // addMaintenance adds the maintenance calls of an event, and the periods in which they were allowed to block a node.
-func addMaintenance(f *checker.Fault, e nemesis.Event) {
+func addMaintenance(f *record.Fault, e nemesis.Event) {
 	for _, c := range e.Maintenance {
 		if !c.Unsent && e.Combination == nil { // the faults of a combination explain a refusal
 			f.Maintenance = append(f.Maintenance, record.MaintenanceCall{Span: record.Span{From: c.Start, To: c.End},
@@ -22,7 +21,7 @@ func addMaintenance(f *checker.Fault, e nemesis.Event) {
 				Error: c.Error, Retry: c.Retry, NoEffect: c.NoEffect})
 		}
 		if c.MayBlock > 0 {
-			f.Blocked = append(f.Blocked, checker.Span{From: c.Start, To: min(c.End, c.Start+c.MayBlock)})
+			f.Blocked = append(f.Blocked, record.Span{From: c.Start, To: min(c.End, c.Start+c.MayBlock)})
 			f.BlockedNodes = append(f.BlockedNodes, c.Node)
 		}
 	}

@@ -13,9 +13,9 @@ import (
 
 // membershipDoubts reports the acknowledged changes that were dropped, and the first learners that never caught up. A
 // learner is excused by another active fault. Nothing excuses a dropped change, since its listing had a majority.
-func membershipDoubts(e checker.Evidence, events []nemesis.Event) (reasons []checker.Reason) {
+func membershipDoubts(e record.Evidence, events []nemesis.Event) (reasons []record.Reason) {
 	add := func(rule, format string, arguments ...any) {
-		reasons = append(reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameRun, Doubt: rule,
+		reasons = append(reasons, record.Reason{Verdict: record.Inconclusive, Checker: checker.NameRun, Doubt: rule,
 			Text: fmt.Sprintf(format, arguments...)})
 	}
 	var dropped []string
@@ -39,10 +39,10 @@ func membershipDoubts(e checker.Evidence, events []nemesis.Event) (reasons []che
 }
 
 // actedAlone reports whether no other fault was active during the one with an ID.
-func actedAlone(faults []checker.Fault, id int) bool {
+func actedAlone(faults []record.Fault, id int) bool {
 	for _, f := range faults {
 		if f.ID == id {
-			return len(record.ActiveDuring(faults, checker.Span{From: f.Begun, To: f.To})) <= 1
+			return len(record.ActiveDuring(faults, record.Span{From: f.Begun, To: f.To})) <= 1
 		}
 	}
 	return true

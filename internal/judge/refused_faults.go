@@ -26,7 +26,7 @@ type refusal struct {
 
 // refusedFaults reports each fault type that had worked, and whose command then failed: until the end of the run, or
 // for longer than an outage may last. Another active fault or a planned exit excuses an attempt.
-func refusedFaults(e checker.Evidence, events []nemesis.Event, check rundir.CheckOptions) (reasons []checker.Reason) {
+func refusedFaults(e record.Evidence, events []nemesis.Event, check rundir.CheckOptions) (reasons []record.Reason) {
 	proven, open := slices.Clone(check.Proven), map[string]refusal{}
 	for _, event := range events {
 		r := open[event.Fault]
@@ -43,16 +43,16 @@ func refusedFaults(e checker.Evidence, events []nemesis.Event, check rundir.Chec
 	}
 	for _, fault := range slices.Sorted(maps.Keys(open)) {
 		r := open[fault]
-		reasons = append(reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameRun,
+		reasons = append(reasons, record.Reason{Verdict: record.Inconclusive, Checker: checker.NameRun,
 			Doubt: doubt.RefusedFault, Text: fmt.Sprintf("%s had worked before, but failed in %s from %s on: %s.", fault,
 				format.Of(r.attempts, "attempt"), inSeconds(r.since), strings.TrimSuffix(r.last.Reason, "."))})
 	}
 	return reasons
 }
 
-func excusesRefusal(e checker.Evidence, attempt nemesis.Event, check rundir.CheckOptions) bool {
+func excusesRefusal(e record.Evidence, attempt nemesis.Event, check rundir.CheckOptions) bool {
 	e.Stalls = nil // only a later success shows that a stall was the cause
-	unproven := checker.Fault{Attempt: checker.Indeterminate, Begun: attempt.Start, From: attempt.End}
-	return len(record.ActiveDuring(e.Faults, checker.Span{From: attempt.Start, To: attempt.End})) > 0 ||
+	unproven := record.Fault{Attempt: record.Indeterminate, Begun: attempt.Start, From: attempt.End}
+	return len(record.ActiveDuring(e.Faults, record.Span{From: attempt.Start, To: attempt.End})) > 0 ||
 		excuses.Build(e, excuses.Limits{Members: check.Members, Start: check.Start}).Spoiled(unproven)
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
@@ -25,13 +25,13 @@ func attempts(letters string) (events []nemesis.Event) {
 
 func TestARefusedFaultMustWorkAgainSoon(t *testing.T) {
 	for letters, want := range map[string]int{"ir": 1, "irs": 1, "iri": 0, "irrri": 1, "rr": 0, "is": 0} {
-		require.Len(t, refusedFaults(checker.Evidence{}, attempts(letters), rundir.CheckOptions{}), want, letters)
+		require.Len(t, refusedFaults(record.Evidence{}, attempts(letters), rundir.CheckOptions{}), want, letters)
 	}
 	soak := rundir.CheckOptions{Proven: []string{"snapshot"}}
-	require.Len(t, refusedFaults(checker.Evidence{}, attempts("r"), soak), 1)
-	disturbed := checker.Evidence{Faults: []checker.Fault{{Attempt: checker.Installed, Cleared: ms(9)}}}
+	require.Len(t, refusedFaults(record.Evidence{}, attempts("r"), soak), 1)
+	disturbed := record.Evidence{Faults: []record.Fault{{Attempt: record.Installed, Cleared: ms(9)}}}
 	require.Empty(t, refusedFaults(disturbed, attempts("r"), soak))
-	stalled := checker.Evidence{Stalls: []checker.Span{{To: ms(9)}}}
+	stalled := record.Evidence{Stalls: []record.Span{{To: ms(9)}}}
 	require.Len(t, refusedFaults(stalled, attempts("r"), soak), 1)
 	require.Empty(t, refusedFaults(stalled, attempts("ri"), soak))
 }

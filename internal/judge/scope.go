@@ -16,7 +16,7 @@ import (
 )
 
 // recordedScope returns what run.json and faults.jsonl contribute to the scope of a run's verdict.
-func recordedScope(info rundir.Info, events []nemesis.Event) checker.Scope {
+func recordedScope(info rundir.Info, events []nemesis.Event) record.Scope {
 	s := info.Scope
 	s.Notes, s.Injected = slices.Clone(s.Notes), slices.Clone(s.Injected)
 	s.Combinations = reachedCombinations(s.Combinations, events)
@@ -43,12 +43,12 @@ func recordedScope(info rundir.Info, events []nemesis.Event) checker.Scope {
 
 // noteParts keeps a scope from calling a fault skipped that was injected as a part of another. That does not count as
 // a test of it, because no client had to work under it alone.
-func noteParts(s *checker.Scope, all []actions.Action) {
+func noteParts(s *record.Scope, all []actions.Action) {
 	if s == nil {
 		return
 	}
 	var parts []string
-	s.Skipped = slices.DeleteFunc(s.Skipped, func(f checker.SkippedFault) bool {
+	s.Skipped = slices.DeleteFunc(s.Skipped, func(f record.SkippedFault) bool {
 		name := faultname.Printed(f.Fault)
 		isPart := func(a actions.Action) bool { return a.Within != "" && a.Proven && !a.Request && a.Name == name }
 		if f.Attempted || !slices.ContainsFunc(all, isPart) {
@@ -87,7 +87,7 @@ func reachedOnlyClients(events []nemesis.Event) []string {
 
 // AttemptedFaults returns the fault types that were begun, but do not count as tested. One of them may still have
 // caused a failure, which then kept it from completing.
-func AttemptedFaults(s *checker.Scope) (names []string) {
+func AttemptedFaults(s *record.Scope) (names []string) {
 	for _, f := range s.Skipped {
 		if f.Attempted {
 			names = append(names, f.Fault)
@@ -97,7 +97,7 @@ func AttemptedFaults(s *checker.Scope) (names []string) {
 }
 
 // withAdded returns the scope of a run's first cluster together with what its additional clusters have tested.
-func withAdded(first, added *checker.Scope) *checker.Scope {
+func withAdded(first, added *record.Scope) *record.Scope {
 	merged := first.Merge(added)
 	if first == nil || added == nil {
 		return merged
@@ -115,9 +115,9 @@ func withAdded(first, added *checker.Scope) *checker.Scope {
 }
 
 // Supplemented returns a report with what other clusters have tested, and with the doubts that they raise.
-func Supplemented(r checker.Report, added *checker.Scope, doubts []checker.Reason) checker.Report {
+func Supplemented(r checker.Report, added *record.Scope, doubts []record.Reason) checker.Report {
 	r.Scope, r.Reasons = withAdded(r.Scope, added), append(slices.Clip(r.Reasons), doubts...)
-	r.Verdict = checker.Worst(r.Verdict, record.Decide(doubts))
+	r.Verdict = record.Worst(r.Verdict, record.Decide(doubts))
 	return r
 }
 

@@ -21,10 +21,10 @@ func TestFaultsThatReachedOnlyClientsAreNamed(t *testing.T) {
 }
 
 func TestNotesOfTheScheduleApplyOnlyToTheFirstCluster(t *testing.T) {
-	first := checker.Report{Scope: &checker.Scope{Injected: []string{"a"}, Notes: []string{"A limit."}}}
+	first := checker.Report{Scope: &record.Scope{Injected: []string{"a"}, Notes: []string{"A limit."}}}
 	record.AddNotes(first.Scope, record.NoteSchedule, "It missed b.")
 	with := func(faults ...string) []string {
-		return Supplemented(first, &checker.Scope{Injected: faults}, nil).Scope.Notes
+		return Supplemented(first, &record.Scope{Injected: faults}, nil).Scope.Notes
 	}
 	require.Equal(t, []string{"A limit.", "First cluster: It missed b."}, with("a", "b"))
 	require.Equal(t, first.Scope.Notes, with("a"))

@@ -14,15 +14,15 @@ import (
 
 // hungShutdowns reports the shutdowns that hung in faults that can do without a clean one: an optional power-off, and
 // the trigger of a crash point. Only another active fault explains that, or a program that never stops on its signal.
-func hungShutdowns(e checker.Evidence, events []nemesis.Event, check rundir.CheckOptions) (reasons []checker.Reason) {
+func hungShutdowns(e record.Evidence, events []nemesis.Event, check rundir.CheckOptions) (reasons []record.Reason) {
 	for _, f := range e.Faults {
-		optional := func(p checker.Plan) bool { return p.Fault == f.Name && progress.IsExcused(p, f) }
-		inTrigger := f.Attempt == checker.Installed && f.StepError == ""
+		optional := func(p record.Plan) bool { return p.Fault == f.Name && progress.IsExcused(p, f) }
+		inTrigger := f.Attempt == record.Installed && f.StepError == ""
 		if !f.HungShutdown || !inTrigger && !slices.ContainsFunc(e.Plan, optional) {
 			continue
 		}
-		if stopsCleanly(events, check) && len(record.ActiveDuring(e.Faults, checker.Span{From: f.Begun, To: f.From})) <= 1 {
-			reasons = append(reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameRun,
+		if stopsCleanly(events, check) && len(record.ActiveDuring(e.Faults, record.Span{From: f.Begun, To: f.From})) <= 1 {
+			reasons = append(reasons, record.Reason{Verdict: record.Inconclusive, Checker: checker.NameRun,
 				Doubt: doubt.Unproven, Text: fmt.Sprintf("A shutdown hung during %s, injected at %s, although other "+
 					"shutdowns were clean. If it was merely slow, raise stop.within.", f.Title(), inSeconds(f.Begun))})
 		}

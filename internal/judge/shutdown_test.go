@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/checker/excuses"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
@@ -27,9 +27,9 @@ func TestAStallExplainsNoHungShutdown(t *testing.T) {
 	} {
 		f := Installed(nemesis.Event{Fault: "stop-leader", Start: 1e9, End: 5e9,
 			Outcome: nemesis.Outcome{Result: nemesis.ResultIndeterminate, Reason: c.reason, HungShutdown: c.hung}})
-		e := checker.Evidence{Faults: []checker.Fault{f}}
+		e := record.Evidence{Faults: []record.Fault{f}}
 		if c.stall {
-			e.Stalls = []checker.Span{{From: f.Begun, To: f.From}}
+			e.Stalls = []record.Span{{From: f.Begun, To: f.From}}
 		}
 		require.Equal(t, c.spoiled, excuses.Build(e, excuses.Limits{}).Spoiled(f), "%+v", c)
 	}
@@ -40,11 +40,11 @@ func TestAProgramThatCanStopMustNotHang(t *testing.T) {
 		"power-off":   {Result: nemesis.ResultIndeterminate, HungShutdown: new(true)},
 		"crash-point": {Result: nemesis.ResultInstalled, HungShutdown: new(true)},
 	} {
-		reasons := func(check rundir.CheckOptions, other string, at time.Duration, clean bool) []checker.Reason {
+		reasons := func(check rundir.CheckOptions, other string, at time.Duration, clean bool) []record.Reason {
 			events := []nemesis.Event{{ID: 1, Fault: fault, Start: 2e9, End: 5e9, Outcome: hung}, {ID: 2, Fault: other,
 				Start: at, End: at, Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled, CleanShutdown: clean}}}
-			return hungShutdowns(checker.Evidence{Plan: []checker.Plan{{Fault: fault, Optional: true}},
-				Faults: []checker.Fault{Installed(events[0]), Installed(events[1])}}, events, check)
+			return hungShutdowns(record.Evidence{Plan: []record.Plan{{Fault: fault, Optional: true}},
+				Faults: []record.Fault{Installed(events[0]), Installed(events[1])}}, events, check)
 		}
 		var first rundir.CheckOptions
 		later := rundir.CheckOptions{StoppedCleanly: true}

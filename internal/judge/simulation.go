@@ -19,17 +19,17 @@ const (
 
 // SimulatorCheck returns the finding for a failed check of a simulator. The verdict is unavailable if the cluster made
 // no progress, and violation otherwise.
-func SimulatorCheck(check, text string, at time.Duration) checker.Reason {
-	r := checker.Reason{
-		Verdict: checker.Violation, Checker: NameInvariants, Rule: check, At: at,
-		Anomaly: &checker.Anomaly{Kind: record.AnomalyInvariant, Rule: check, At: at},
+func SimulatorCheck(check, text string, at time.Duration) record.Reason {
+	r := record.Reason{
+		Verdict: record.Violation, Checker: NameInvariants, Rule: check, At: at,
+		Anomaly: &record.Anomaly{Kind: record.AnomalyInvariant, Rule: check, At: at},
 		Text:    fmt.Sprintf("%s does not hold at %.3f s: %s.", check, at.Seconds(), strings.TrimSuffix(text, ".")),
 	}
 	switch {
 	case strings.HasPrefix(check, "L"):
 		r.Checker = NameLiveness
 		if check == "L1" || check == "L2" {
-			r.Verdict = checker.Unavailable
+			r.Verdict = record.Unavailable
 		}
 	case !strings.HasPrefix(check, "I") && check != "stale" && check != "orders" && check != "space":
 		r.Checker = checker.NameProcesses
@@ -46,8 +46,8 @@ type TestExit struct {
 }
 
 // Reason returns a violation if a node crashed, and otherwise a harness error.
-func (e TestExit) Reason() checker.Reason {
-	r := checker.Reason{Verdict: checker.Harness, Checker: checker.NameProcesses}
+func (e TestExit) Reason() record.Reason {
+	r := record.Reason{Verdict: record.Harness, Checker: checker.NameProcesses}
 	lines := strings.Split(strings.TrimSpace(e.Output), "\n")
 	r.Details = lines[max(0, len(lines)-40):]
 	crash := crashLine.FindStringIndex(e.Output)
@@ -70,8 +70,8 @@ func (e TestExit) Reason() checker.Reason {
 	case strings.Contains(lines[0], syscall.EIO.Error()) || strings.Contains(lines[0], syscall.ENOSPC.Error()):
 		r.Text = "A node panicked after a disk fault and ended the whole test. It must call Host.Fail instead: " + lines[0]
 	default:
-		r.Verdict, r.Text = checker.Violation, "A node crashed: "+lines[0]
-		r.Anomaly = &checker.Anomaly{Kind: record.AnomalyExit, Crash: &record.Crash{Line: lines[0]}, Wording: r.Text}
+		r.Verdict, r.Text = record.Violation, "A node crashed: "+lines[0]
+		r.Anomaly = &record.Anomaly{Kind: record.AnomalyExit, Crash: &record.Crash{Line: lines[0]}, Wording: r.Text}
 	}
 	return r
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/internal/checker/doubt"
 	"coup/internal/judge/exits"
@@ -26,7 +27,7 @@ type Soak struct {
 // A Window is one judged run of a soak.
 type Window struct {
 	Report checker.Report
-	Plan   []checker.Plan
+	Plan   []record.Plan
 	First  bool // it is the first one on its cluster
 	Served bool // an operation succeeded
 	// Before is the time until its first successful operation, and After is the time since its last one.
@@ -37,29 +38,29 @@ type Window struct {
 
 // A soakFault sums up one fault type over all windows.
 type soakFault struct {
-	plan        checker.Plan
-	coverage    checker.CoverageRow
+	plan        record.Plan
+	coverage    progress.CoverageRow
 	skipped     int    // attempts since the last window in which one was not skipped
 	mostSkipped int    // the largest such number that an injection followed
 	why         string // of the last skipped attempt
 }
 
 // Reasons returns the window's reasons that count for the soak. Without faults, there is no coverage to add up.
-func (w Window) Reasons() []checker.Reason {
+func (w Window) Reasons() []record.Reason {
 	return slices.DeleteFunc(slices.Clone(w.Report.Reasons),
-		func(r checker.Reason) bool { return len(w.Plan) > 0 && r.Gap == record.GapCoverage })
+		func(r record.Reason) bool { return len(w.Plan) > 0 && r.Gap == record.GapCoverage })
 }
 
 // Add adds the next window, and returns the failures that show only together with the one before it.
-func (s *Soak) Add(w Window) []checker.Reason {
+func (s *Soak) Add(w Window) []record.Reason {
 	for _, p := range w.Plan {
 		s.fault(p).plan.Count += p.Count
 	}
 	for _, row := range w.Report.Coverage.Rows {
-		s.fault(checker.Plan{Fault: row.Fault, KeepsQuorum: row.KeepsQuorum}).coverage.Add(row)
+		s.fault(record.Plan{Fault: row.Fault, KeepsQuorum: row.KeepsQuorum}).coverage.Add(row)
 	}
 	for _, count := range w.Report.Faults {
-		f := s.fault(checker.Plan{Fault: count.Fault, KeepsQuorum: count.KeepsQuorum})
+		f := s.fault(record.Plan{Fault: count.Fault, KeepsQuorum: count.KeepsQuorum})
 		if f.skipped += count.Skipped; count.Installed+count.Missed+count.Indeterminate > 0 {
 			f.mostSkipped, f.skipped = max(f.mostSkipped, f.skipped), 0
 		} else if n := len(count.Reasons); n > 0 {
@@ -69,7 +70,7 @@ func (s *Soak) Add(w Window) []checker.Reason {
 	excuse := s.starvationAtBoundary(w)
 	reasons := s.outageAtBoundary(w)
 	if len(reasons) > 0 && excuse != "" {
-		return []checker.Reason{{Verdict: checker.Inconclusive, Checker: checker.NameAvailability, Doubt: doubt.Starved,
+		return []record.Reason{{Verdict: record.Inconclusive, Checker: checker.NameAvailability, Doubt: doubt.Starved,
 			Text: reasons[0].Text + " However, " + excuse}}
 	}
 	return reasons
@@ -88,26 +89,26 @@ func (s *Soak) starvationAtBoundary(w Window) string {
 	return excuse
 }
 
-func (s *Soak) fault(p checker.Plan) *soakFault {
+func (s *Soak) fault(p record.Plan) *soakFault {
 	if i := slices.IndexFunc(s.faults, func(f *soakFault) bool { return f.plan.Fault == p.Fault }); i >= 0 {
 		return s.faults[i]
 	}
 	p.Count = 0
 	s.faults = append(s.faults, &soakFault{plan: p,
-		coverage: checker.CoverageRow{Fault: p.Fault, KeepsQuorum: p.KeepsQuorum}})
+		coverage: progress.CoverageRow{Fault: p.Fault, KeepsQuorum: p.KeepsQuorum}})
 	return s.faults[len(s.faults)-1]
 }
 
 // outageAtBoundary reports an outage that spans the start of a window. No fault is active then, so none can excuse it.
-func (s *Soak) outageAtBoundary(w Window) (reasons []checker.Reason) {
+func (s *Soak) outageAtBoundary(w Window) (reasons []record.Reason) {
 	if w.First {
 		s.idle = 0
 	}
 	s.idle += w.Before
-	known := slices.ContainsFunc(w.Report.Reasons, func(r checker.Reason) bool { return r.Verdict == checker.Unavailable })
+	known := slices.ContainsFunc(w.Report.Reasons, func(r record.Reason) bool { return r.Verdict == record.Unavailable })
 	if !w.First && !known && s.idle >= cmp.Or(s.MaxOutage, checker.MaxGap) {
-		reasons = append(reasons, checker.Reason{Verdict: checker.Unavailable, Checker: checker.NameAvailability,
-			Anomaly: &checker.Anomaly{Kind: record.AnomalyOutage}, Text: fmt.Sprintf(
+		reasons = append(reasons, record.Reason{Verdict: record.Unavailable, Checker: checker.NameAvailability,
+			Anomaly: &record.Anomaly{Kind: record.AnomalyOutage}, Text: fmt.Sprintf(
 				"No operation succeeded for %s around the beginning of the window, although no fault was active.",
 				inSeconds(s.idle))})
 	}
@@ -118,7 +119,7 @@ func (s *Soak) outageAtBoundary(w Window) (reasons []checker.Reason) {
 }
 
 // Coverage returns the sum of the windows' coverage.
-func (s *Soak) Coverage() (rows []checker.CoverageRow) {
+func (s *Soak) Coverage() (rows []progress.CoverageRow) {
 	for _, f := range s.faults {
 		rows = append(rows, f.coverage)
 	}
@@ -145,14 +146,14 @@ func (s *Soak) names(matches func(*soakFault) bool) (names []string) {
 }
 
 // Conclude returns the reasons that apply to the soak as a whole, if it ends now.
-func (s *Soak) Conclude(o checker.Options) (reasons []checker.Reason) {
+func (s *Soak) Conclude(o checker.Options) (reasons []record.Reason) {
 	for _, f := range s.faults {
 		for _, gap := range checker.Gaps(f.plan, f.coverage, o) {
-			reasons = append(reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameCoverage,
+			reasons = append(reasons, record.Reason{Verdict: record.Inconclusive, Checker: checker.NameCoverage,
 				Gap: record.GapCoverage, Text: gap})
 		}
 		if f.stoppedWorking() {
-			reasons = append(reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameCoverage,
+			reasons = append(reasons, record.Reason{Verdict: record.Inconclusive, Checker: checker.NameCoverage,
 				Doubt: doubt.NoLongerInjected, Text: fmt.Sprintf("%s had worked before, but its last %d attempts were "+
 					"skipped. The last one, at %s.", faultname.Printed(f.plan.Fault), f.skipped, f.why)})
 		}
@@ -170,13 +171,13 @@ func (f *soakFault) stoppedWorking() bool {
 
 // A Remainder holds what happened to the cluster of a soak outside its windows.
 type Remainder struct {
-	Findings  []checker.Reason  `json:"reasons"` // the runner's own
+	Findings  []record.Reason   `json:"reasons"` // the runner's own
 	Incidents []record.Incident `json:"incidents,omitempty"`
 	Rules     exits.Rules       `json:"processes,omitzero"`
 }
 
 // Reasons judges the remainder.
-func (r Remainder) Reasons() []checker.Reason {
-	all := slices.Concat(r.Findings, r.Rules.Judge(checker.Evidence{Incidents: r.Incidents}).Reasons)
-	return slices.DeleteFunc(all, func(r checker.Reason) bool { return r.Verdict == checker.Pass })
+func (r Remainder) Reasons() []record.Reason {
+	all := slices.Concat(r.Findings, r.Rules.Judge(record.Evidence{Incidents: r.Incidents}).Reasons)
+	return slices.DeleteFunc(all, func(r record.Reason) bool { return r.Verdict == record.Pass })
 }

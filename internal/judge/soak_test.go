@@ -9,20 +9,22 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/progress"
+	"coup/checker/record"
 	"coup/internal/checker/doubt"
 )
 
 func TestAnUnprovenInjectionIsNoCoverageGap(t *testing.T) {
-	for _, timeline := range []checker.Timeline{{Load: 1, Final: ms(8000), End: ms(9000)}, {Load: 1}} {
-		e := checker.Evidence{Timeline: timeline, Plan: []checker.Plan{{Fault: "stop", Count: 1}},
-			Faults: []checker.Fault{{Name: "stop", Attempt: checker.Indeterminate, Healing: checker.Healed, Begun: ms(1000),
+	for _, timeline := range []record.Timeline{{Load: 1, Final: ms(8000), End: ms(9000)}, {Load: 1}} {
+		e := record.Evidence{Timeline: timeline, Plan: []record.Plan{{Fault: "stop", Count: 1}},
+			Faults: []record.Fault{{Name: "stop", Attempt: record.Indeterminate, Healing: record.Healed, Begun: ms(1000),
 				From: ms(3000), To: ms(3000), Cleared: ms(3001)}}}
 		counts := func() bool {
 			w := Window{Plan: e.Plan, Report: checker.Judge(t.Context(), e, checker.Options{})}
-			return slices.ContainsFunc(Lasting(w.Reasons()), func(r checker.Reason) bool { return r.Doubt == doubt.Unproven })
+			return slices.ContainsFunc(Lasting(w.Reasons()), func(r record.Reason) bool { return r.Doubt == doubt.Unproven })
 		}
 		require.True(t, counts())
-		e.Stalls = []checker.Span{{From: ms(1000), To: ms(2000)}}
+		e.Stalls = []record.Span{{From: ms(1000), To: ms(2000)}}
 		require.False(t, counts(), "a measured stall explains it")
 	}
 }
@@ -33,9 +35,9 @@ func TestAFaultThatIsNoLongerInjectedPreventsAPass(t *testing.T) {
 		var s Soak
 		for _, letter := range windows {
 			injected := strings.Count(string(letter), "i")
-			w := Window{Plan: []checker.Plan{{Fault: "add", Optional: true}}}
+			w := Window{Plan: []record.Plan{{Fault: "add", Optional: true}}}
 			w.Report.Faults = []checker.FaultCount{{Fault: "add", Installed: injected, Skipped: 1 - injected}}
-			w.Report.Coverage.Rows = []checker.CoverageRow{{Fault: "add", Windows: injected}}
+			w.Report.Coverage.Rows = []progress.CoverageRow{{Fault: "add", Windows: injected}}
 			s.Add(w)
 		}
 		require.Len(t, s.Conclude(checker.Options{}), want, windows)

@@ -15,12 +15,12 @@ import (
 
 // applyWaivers turns the doubts that the system accepts into warnings, and says how to accept the others. A run that
 // has not finished keeps all its doubts, because they stand in for the checks that it did not reach.
-func applyWaivers(w *rundir.Waivers, e checker.Evidence, report *checker.Report) {
+func applyWaivers(w *rundir.Waivers, e record.Evidence, report *checker.Report) {
 	if w == nil || !finished(e) {
 		return
 	}
 	wanted := slices.Clone(w.Doubts)
-	var kept []checker.Reason
+	var kept []record.Reason
 	for _, r := range report.Reasons {
 		switch {
 		case !waivable(r):
@@ -40,20 +40,20 @@ func applyWaivers(w *rundir.Waivers, e checker.Evidence, report *checker.Report)
 	if len(kept) < len(report.Reasons) {
 		report.Verdict = record.Decide(kept)
 		for i, result := range report.Checkers {
-			others := func(r checker.Reason) bool { return r.Checker != result.Name }
+			others := func(r record.Reason) bool { return r.Checker != result.Name }
 			report.Checkers[i].Verdict = record.Decide(slices.DeleteFunc(slices.Clone(kept), others))
 		}
 	}
-	report.Reasons = append([]checker.Reason{}, kept...)
+	report.Reasons = append([]record.Reason{}, kept...)
 }
 
-func waivable(r checker.Reason) bool {
-	return r.Verdict == checker.Inconclusive && doubt.Acceptable(r.Doubt)
+func waivable(r record.Reason) bool {
+	return r.Verdict == record.Inconclusive && doubt.Acceptable(r.Doubt)
 }
 
 // finished reports whether a run has healed all its faults, and done its final reads.
-func finished(e checker.Evidence) bool {
-	unhealed := func(f checker.Fault) bool { return f.Healing == checker.NotHealed }
+func finished(e record.Evidence) bool {
+	unhealed := func(f record.Fault) bool { return f.Healing == record.NotHealed }
 	return e.Complete() && e.Timeline.Final > 0 && !slices.ContainsFunc(e.Faults, unhealed)
 }
 
@@ -70,7 +70,7 @@ func acceptance(doubts []string, inGo bool) string {
 }
 
 // Waivers returns the distinct waivers of some reasons.
-func Waivers(reasons []checker.Reason) (waivers []string) {
+func Waivers(reasons []record.Reason) (waivers []string) {
 	for _, r := range reasons {
 		if r.Waiver != "" && !slices.Contains(waivers, r.Waiver) {
 			waivers = append(waivers, r.Waiver)

@@ -7,42 +7,43 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/checker/doubt"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
 
 func doubtful(doubts ...string) checker.Report {
-	r := checker.Report{Verdict: checker.Inconclusive, Scope: &checker.Scope{},
-		Checkers: []checker.Result{{Name: checker.NameRun, Verdict: checker.Inconclusive}}}
+	r := checker.Report{Verdict: record.Inconclusive, Scope: &record.Scope{},
+		Checkers: []checker.Result{{Name: checker.NameRun, Verdict: record.Inconclusive}}}
 	for _, id := range doubts {
-		r.Reasons = append(r.Reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameRun, Doubt: id})
+		r.Reasons = append(r.Reasons, record.Reason{Verdict: record.Inconclusive, Checker: checker.NameRun, Doubt: id})
 	}
 	return r
 }
 
 func TestADoubtNamesTheLineThatAcceptsIt(t *testing.T) {
-	finished := checker.Evidence{Timeline: checker.Timeline{Final: time.Second, End: time.Minute}}
+	finished := record.Evidence{Timeline: record.Timeline{Final: time.Second, End: time.Minute}}
 	waivers := &rundir.Waivers{Doubts: []string{doubt.SilentNode}}
 	r := doubtful(doubt.SilentNode, doubt.LaggingLearner)
 	applyWaivers(waivers, finished, &r)
-	require.Equal(t, checker.Inconclusive, r.Verdict)
+	require.Equal(t, record.Inconclusive, r.Verdict)
 	require.Equal(t, []string{"set `accepted_doubts = [\"silent-node\", \"lagging-learner\"]` in the system file"},
 		Waivers(r.Reasons))
 
 	r = doubtful(doubt.SilentNode)
 	applyWaivers(waivers, finished, &r)
-	require.Equal(t, checker.Pass, r.Verdict)
-	require.Equal(t, checker.Pass, r.Checkers[0].Verdict)
+	require.Equal(t, record.Pass, r.Verdict)
+	require.Equal(t, record.Pass, r.Checkers[0].Verdict)
 	require.Len(t, r.Scope.Notes, 1)
 
 	r = doubtful(doubt.SilentNode)
-	applyWaivers(waivers, checker.Evidence{Timeline: checker.Timeline{End: time.Minute}}, &r)
-	require.Equal(t, checker.Inconclusive, r.Verdict, "the run has no final reads")
+	applyWaivers(waivers, record.Evidence{Timeline: record.Timeline{End: time.Minute}}, &r)
+	require.Equal(t, record.Inconclusive, r.Verdict, "the run has no final reads")
 
 	r = doubtful(doubt.Undecided)
 	applyWaivers(&rundir.Waivers{Doubts: []string{doubt.Undecided}}, finished, &r)
-	require.Equal(t, checker.Inconclusive, r.Verdict, "an unchecked history cannot be accepted")
+	require.Equal(t, record.Inconclusive, r.Verdict, "an unchecked history cannot be accepted")
 }
 
 func TestDroppedChangesAndLaggingLearnersAreDoubts(t *testing.T) {
@@ -50,15 +51,15 @@ func TestDroppedChangesAndLaggingLearnersAreDoubts(t *testing.T) {
 		{ID: 1, Fault: "readd", Outcome: nemesis.Outcome{Result: nemesis.ResultSkipped, DroppedChanges: []string{"a", "b"}}},
 		{ID: 2, Fault: nemesis.ChangeRoles, Outcome: nemesis.Outcome{LaggingLearners: "n4 does not respond"}},
 	}
-	reasons := membershipDoubts(checker.Evidence{}, events)
+	reasons := membershipDoubts(record.Evidence{}, events)
 	require.Len(t, reasons, 2)
 	require.Equal(t, []string{doubt.LaggingLearner, doubt.DroppedChange}, []string{reasons[0].Doubt, reasons[1].Doubt})
 	require.Contains(t, reasons[1].Text, "2 acknowledged membership changes")
 
-	active := func(id int) checker.Fault {
-		return checker.Fault{ID: id, Attempt: checker.Installed, Begun: time.Second, From: time.Second, To: time.Minute,
+	active := func(id int) record.Fault {
+		return record.Fault{ID: id, Attempt: record.Installed, Begun: time.Second, From: time.Second, To: time.Minute,
 			Cleared: time.Minute}
 	}
-	require.Len(t, membershipDoubts(checker.Evidence{Faults: []checker.Fault{active(2)}}, events), 2)
-	require.Len(t, membershipDoubts(checker.Evidence{Faults: []checker.Fault{active(2), active(3)}}, events), 1)
+	require.Len(t, membershipDoubts(record.Evidence{Faults: []record.Fault{active(2)}}, events), 2)
+	require.Len(t, membershipDoubts(record.Evidence{Faults: []record.Fault{active(2), active(3)}}, events), 1)
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/command/cli"
 	"coup/internal/command/terminal"
 	"coup/internal/plaintext"
@@ -75,7 +75,7 @@ node did not pass.`,
 			defer release()
 			err = c.Run(ctx)
 			if errors.Is(err, hunt.ErrSurvived) {
-				return cli.ExitCode(checker.Violation.ExitCode())
+				return cli.ExitCode(record.Violation.ExitCode())
 			}
 			return err
 		},

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/command/cli"
 	"coup/internal/command/terminal"
 	"coup/internal/format"
@@ -202,7 +203,7 @@ func (f *shrinkFlags) cutFaults(t *terminal.Terminal, from found) error {
 	t.Wrapf("No scenario reproduces this failure, because time does not pass by itself in a scenario.")
 	t.Wrapf("Repeating the full run and minimizing its faults instead.")
 	repeat := append(strings.Fields(from.run)[1:], "--results", f.results)
-	if code := f.host.Execute(repeat); code != checker.Violation.ExitCode() && code != checker.Unavailable.ExitCode() {
+	if code := f.host.Execute(repeat); code != record.Violation.ExitCode() && code != record.Unavailable.ExitCode() {
 		return cli.ExitCode(code)
 	}
 	minimize := []string{"bisect", "--budget", f.budget.String(), "--output", f.out, "--results", f.results}
@@ -324,7 +325,7 @@ func (f *shrinkFlags) record(ctx context.Context, seed uint64) (*found, error) {
 	}
 	check := failure.Check
 	switch {
-	case failure.Verdict == checker.Harness:
+	case failure.Verdict == record.Harness:
 		return nil, fmt.Errorf("seed %d: harness error: %s", seed, failure.Text)
 	case check == runner.NameProcesses:
 		check = "node"

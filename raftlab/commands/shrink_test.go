@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/command/terminal"
 	"coup/raftlab/shrink"
 )
@@ -65,7 +65,7 @@ func TestShrinkStoresRunsInTheResultsDirectory(t *testing.T) {
 	f := shrinkFlags{host: Host{Execute: func(arguments []string) int {
 		commands = append(commands, strings.Join(arguments, " "))
 		if arguments[0] == "run" {
-			return checker.Violation.ExitCode()
+			return record.Violation.ExitCode()
 		}
 		return 0
 	}}}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/command/terminal"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
@@ -28,8 +29,8 @@ func SweepStatus(r sweep.Result) string {
 }
 
 // SweepVerdict returns the verdict of a whole sweep, and the reasons if it is not a pass.
-func SweepVerdict(r sweep.Result, everything, interrupted bool) (checker.Verdict, []string) {
-	seeds := []outcome.Outcome{outcome.Of("other seeds", checker.Pass)}
+func SweepVerdict(r sweep.Result, everything, interrupted bool) (record.Verdict, []string) {
+	seeds := []outcome.Outcome{outcome.Of("other seeds", record.Pass)}
 	reasons := []string{}
 	complete := true
 	for _, f := range r.Failures {
@@ -57,7 +58,7 @@ func SweepVerdict(r sweep.Result, everything, interrupted bool) (checker.Verdict
 }
 
 // PrintSweep prints the result of a sweep. again and shrink return the commands that reproduce and minimize a seed.
-func PrintSweep(t *terminal.Terminal, r sweep.Result, verdict checker.Verdict, reasons []string,
+func PrintSweep(t *terminal.Terminal, r sweep.Result, verdict record.Verdict, reasons []string,
 	again, shrink func(uint64) string) {
 	t.Printf("  %s\n\n", SweepStatus(r))
 	t.Printf("  %s, %s and %s; --json has all counts\n", format.Of(r.Reached.Elections, "election"),
@@ -67,7 +68,7 @@ func PrintSweep(t *terminal.Terminal, r sweep.Result, verdict checker.Verdict, r
 	if len(r.Checks) > 1 {
 		t.Printf("%s\n", t.Table(checksOf(r)))
 	}
-	if verdict == checker.Pass {
+	if verdict == record.Pass {
 		t.Printf("%s", t.Headline(verdict, fmt.Sprintf("no violation was found in %s", format.Of(r.Runs, "run"))))
 		return
 	}
@@ -89,7 +90,7 @@ func PrintSweep(t *terminal.Terminal, r sweep.Result, verdict checker.Verdict, r
 }
 
 // opening returns the headline of a sweep, which names the first failure with its verdict.
-func opening(r sweep.Result, verdict checker.Verdict) answers.Answers {
+func opening(r sweep.Result, verdict record.Verdict) answers.Answers {
 	a := answers.Answers{Verdict: verdict, Headline: verdict.Meaning()}
 	i := slices.IndexFunc(r.Failures, func(f sweep.Failure) bool { return f.Verdict == verdict })
 	if i < 0 {
@@ -97,7 +98,7 @@ func opening(r sweep.Result, verdict checker.Verdict) answers.Answers {
 	}
 	f := r.Failures[i]
 	title := failure.RuleHeadline(f.Check, f.Text)
-	if f.Check == checker.NameLinearizability && verdict == checker.Violation {
+	if f.Check == checker.NameLinearizability && verdict == record.Violation {
 		title = "A history is not linearizable"
 	}
 	if title != "" {
@@ -134,7 +135,7 @@ func checksOf(r sweep.Result) [][]string {
 }
 
 // SweepPage returns the report of a sweep in the simulator.
-func SweepPage(r sweep.Result, verdict checker.Verdict, reasons []string, about rundir.Info,
+func SweepPage(r sweep.Result, verdict record.Verdict, reasons []string, about rundir.Info,
 	again, shrink func(uint64) string) report.Series {
 	page := report.Series{
 		Info: about, Verdict: verdict, Ops: r.Ops, OK: r.OK, Notes: reasons[len(r.Failures):], Repeat: about.Repeat(),

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/series"
 	"coup/internal/campaign/shard"
 	"coup/internal/command/cli"
@@ -22,9 +23,9 @@ import (
 
 // A SweepReport is the outcome of a sweep in the simulator, or of its merged shards. It is the output of --json.
 type SweepReport struct {
-	Verdict checker.Verdict `json:"verdict"`
-	Reasons []string        `json:"reasons"`
-	Missing *[]shard.Shard  `json:"missing,omitempty"` // set only for merged shards
+	Verdict record.Verdict `json:"verdict"`
+	Reasons []string       `json:"reasons"`
+	Missing *[]shard.Shard `json:"missing,omitempty"` // set only for merged shards
 	sweep.Result
 
 	dir           string // holds the report; empty if there is none
@@ -45,7 +46,7 @@ type Sweep struct {
 
 // Run executes the sweep. progress may be nil.
 func (s Sweep) Run(ctx context.Context, progress func(sweep.Result)) (SweepReport, error) {
-	r := SweepReport{Verdict: checker.Inconclusive, Reasons: []string{series.Unfinished}, shrink: s.ShrinkCommand,
+	r := SweepReport{Verdict: record.Inconclusive, Reasons: []string{series.Unfinished}, shrink: s.ShrinkCommand,
 		Result: sweep.Result{First: s.Options.First}, again: s.RepeatCommand}
 	// The checkers must detect known violations before their verdicts can be trusted.
 	if err := checker.Canary(); err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/command/terminal"
 	"coup/internal/results/rundir"
 	"coup/raftlab/sweep"
@@ -16,27 +16,27 @@ import (
 
 // Catches a sweep that passes although it tested nothing, and a weaker verdict that hides a stronger.
 func TestJudgeSweep(t *testing.T) {
-	stuck := sweep.Failure{Seed: 3, Verdict: checker.Unavailable, Check: "L1"}
-	broken := sweep.Failure{Seed: 5, Verdict: checker.Violation, Check: "I4"}
+	stuck := sweep.Failure{Seed: 3, Verdict: record.Unavailable, Check: "L1"}
+	broken := sweep.Failure{Seed: 5, Verdict: record.Violation, Check: "I4"}
 	for _, c := range []struct {
 		name                    string
 		result                  sweep.Result
 		everything, interrupted bool
-		want                    checker.Verdict
+		want                    record.Verdict
 	}{
-		{"some runs", sweep.Result{Runs: 10}, true, false, checker.Pass},
-		{"no run", sweep.Result{}, true, false, checker.Inconclusive},
-		{"cut short", sweep.Result{Runs: 10}, true, true, checker.Inconclusive},
-		{"a search without end", sweep.Result{Runs: 10, Unknown: 1}, false, false, checker.Inconclusive},
-		{"nothing reached", sweep.Result{Runs: sweep.Enough}, true, false, checker.Inconclusive},
-		{"nothing reached, and not asked for", sweep.Result{Runs: sweep.Enough}, false, false, checker.Pass},
-		{"no progress", sweep.Result{Runs: 10, Failed: 1, Failures: []sweep.Failure{stuck}}, true, true, checker.Unavailable},
+		{"some runs", sweep.Result{Runs: 10}, true, false, record.Pass},
+		{"no run", sweep.Result{}, true, false, record.Inconclusive},
+		{"cut short", sweep.Result{Runs: 10}, true, true, record.Inconclusive},
+		{"a search without end", sweep.Result{Runs: 10, Unknown: 1}, false, false, record.Inconclusive},
+		{"nothing reached", sweep.Result{Runs: sweep.Enough}, true, false, record.Inconclusive},
+		{"nothing reached, and not asked for", sweep.Result{Runs: sweep.Enough}, false, false, record.Pass},
+		{"no progress", sweep.Result{Runs: 10, Failed: 1, Failures: []sweep.Failure{stuck}}, true, true, record.Unavailable},
 		{"a promise broken", sweep.Result{Runs: 10, Failed: 2, Failures: []sweep.Failure{stuck, broken}}, true,
-			false, checker.Violation},
+			false, record.Violation},
 	} {
 		verdict, reasons := SweepVerdict(c.result, c.everything, c.interrupted)
 		require.Equal(t, c.want, verdict, c.name)
-		require.Equal(t, c.want == checker.Pass, len(reasons) == 0, c.name)
+		require.Equal(t, c.want == record.Pass, len(reasons) == 0, c.name)
 	}
 }
 
@@ -45,7 +45,7 @@ func TestAFindingEndsWithWhatToDo(t *testing.T) {
 	var said bytes.Buffer
 	shown := &terminal.Terminal{Program: "coup", Out: &said, Width: func() int { return 80 }}
 	f := SweepFlags{Options: sweep.Options{Ops: sweep.DefaultOps}, Nodes: "3-7", FaultList: "all"}
-	result := sweep.Result{Runs: 10, Failed: 1, Failures: []sweep.Failure{{Seed: 5, Verdict: checker.Violation,
+	result := sweep.Result{Runs: 10, Failed: 1, Failures: []sweep.Failure{{Seed: 5, Verdict: record.Violation,
 		Check: "I4", Text: "Two leaders.", Run: "coup run"}}}
 	verdict, reasons := SweepVerdict(result, true, false)
 	PrintSweep(shown, result, verdict, reasons, f.RepeatCommand, f.ShrinkCommand)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/process"
 	"coup/raftlab/mutants"
@@ -30,7 +31,7 @@ const (
 
 // An attempt is the result of one run.
 type attempt struct {
-	verdict checker.Verdict
+	verdict record.Verdict
 	found   []string // the checkers that produced the verdict
 	worst   []string // their first few messages
 	took    time.Duration
@@ -67,7 +68,7 @@ func (c *Campaign) withoutTheBugs(ctx context.Context, all []found) error {
 	flagged := 0
 	for one := range inOrder(ctx, c.Jobs, slices.Compact(proofs), func(run int) found {
 		a, err := c.once(ctx, sound, run, 0)
-		return found{err: err, caught: a.verdict != checker.Pass && a.verdict != checker.Inconclusive,
+		return found{err: err, caught: a.verdict != record.Pass && a.verdict != record.Inconclusive,
 			line: []any{fmt.Sprintf("seed %d, %s", c.Seed+uint64(run), inTurn(run).Name), a.verdict, a.took.Seconds(),
 				strings.Join(a.worst, "; ")}}
 	}) {
@@ -117,7 +118,7 @@ func (c *Campaign) hunt(ctx context.Context, f *found) error {
 				return
 			}
 			runs++
-			if void++; one.verdict != checker.Harness {
+			if void++; one.verdict != record.Harness {
 				void = 0
 			}
 			if failure == nil && void == len(Profile) {
@@ -125,7 +126,7 @@ func (c *Campaign) hunt(ctx context.Context, f *found) error {
 					strings.Join(one.worst, "; "))
 			}
 			last, f.run, err = one, run, failure
-			if f.caught = one.shows(m) || m.Benign && one.verdict == checker.Unavailable; f.caught || err != nil {
+			if f.caught = one.shows(m) || m.Benign && one.verdict == record.Unavailable; f.caught || err != nil {
 				end()
 			}
 		}
@@ -157,7 +158,7 @@ func (f *found) setResult(last attempt, runs int, since time.Duration) {
 
 // shows reports whether the run detected the mutant.
 func (a attempt) shows(m mutants.Mutant) bool {
-	return a.verdict == checker.Violation || a.verdict == checker.Unavailable && m.Liveness()
+	return a.verdict == record.Violation || a.verdict == record.Unavailable && m.Liveness()
 }
 
 // once performs one run of the profile with a mutant or the unmodified node. If limit is not 0, the run is interrupted
@@ -205,7 +206,7 @@ func (c *Campaign) perform(ctx context.Context, program, mutant, purpose string,
 		return attempt{}, fmt.Errorf("%s %s gave no verdict: %w", program, strings.Join(arguments, " "), err)
 	}
 	a := attempt{verdict: judged.Verdict, took: run.Took, dir: judged.Dir}
-	if judged.Verdict != checker.Pass {
+	if judged.Verdict != record.Pass {
 		a.found, a.worst = reasons(judged.Report)
 	}
 	return a, nil

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/run/runner"
 	"coup/raftlab/mutants"
 )
@@ -44,13 +45,13 @@ func TestColumnsOfOtherCampaignsStay(t *testing.T) {
 	a, benign := mutants.Mutant{Name: "a"}, mutants.Mutant{Name: "d", Benign: true}
 	c := Campaign{Dir: dir, Write: page, Environment: "docker"}
 	require.NoError(t, c.writeReal([]found{
-		told(found{mutant: a, caught: true}, attempt{verdict: checker.Violation, found: []string{"I10", "votes"}}, 1,
+		told(found{mutant: a, caught: true}, attempt{verdict: record.Violation, found: []string{"I10", "votes"}}, 1,
 			31*time.Second),
 	}))
 	c.Environment = "netns"
 	require.NoError(t, c.writeReal([]found{
-		told(found{mutant: a}, attempt{verdict: checker.Pass}, 5, 180*time.Second),
-		told(found{mutant: benign}, attempt{verdict: checker.Pass}, 4, time.Minute),
+		told(found{mutant: a}, attempt{verdict: record.Pass}, 5, 180*time.Second),
+		told(found{mutant: benign}, attempt{verdict: record.Pass}, 4, time.Minute),
 	}))
 	text, err := os.ReadFile(page)
 	require.NoError(t, err)
@@ -98,11 +99,11 @@ func TestInOrder(t *testing.T) {
 
 // Catches a failure to extract the invariant's name from the text of a reason.
 func TestFindersNameTheLaw(t *testing.T) {
-	report := checker.Report{Verdict: checker.Violation, Reasons: []checker.Reason{
-		{Verdict: checker.Violation, Checker: checker.NameActions, Rule: "I9", Text: "I9: n1 claims too much."},
-		{Verdict: checker.Violation, Checker: checker.NameActions, Rule: "I9", Text: "I9: n2 claims too much."},
-		{Verdict: checker.Violation, Checker: runner.NameProcesses, Text: "n1 died: x"},
-		{Verdict: checker.Inconclusive, Checker: checker.NameCoverage, Text: "a hole"},
+	report := checker.Report{Verdict: record.Violation, Reasons: []record.Reason{
+		{Verdict: record.Violation, Checker: checker.NameActions, Rule: "I9", Text: "I9: n1 claims too much."},
+		{Verdict: record.Violation, Checker: checker.NameActions, Rule: "I9", Text: "I9: n2 claims too much."},
+		{Verdict: record.Violation, Checker: runner.NameProcesses, Text: "n1 died: x"},
+		{Verdict: record.Inconclusive, Checker: checker.NameCoverage, Text: "a hole"},
 	}}
 	checkers, _ := reasons(report)
 	require.Equal(t, []string{"I9", "processes"}, checkers)
@@ -112,13 +113,13 @@ func TestFindersNameTheLaw(t *testing.T) {
 func TestReplaysAreCounted(t *testing.T) {
 	safe, lively := mutants.Mutant{Rule: "I4: x", Detector: "I4"}, mutants.Mutant{Rule: "I4: x", Detector: "L1"}
 	s := carried{found: true}
-	for _, verdict := range []checker.Verdict{checker.Pass, checker.Inconclusive, checker.Harness, checker.Unavailable} {
+	for _, verdict := range []record.Verdict{record.Pass, record.Inconclusive, record.Harness, record.Unavailable} {
 		s.count(attempt{verdict: verdict, found: []string{"run"}}, safe)
 	}
 	require.Equal(t, "0 of 4", s.String())
-	s.count(attempt{verdict: checker.Violation, found: []string{"votes"}}, safe)
+	s.count(attempt{verdict: record.Violation, found: []string{"votes"}}, safe)
 	require.Equal(t, "1 of 5", s.String())
-	s.count(attempt{verdict: checker.Unavailable, found: []string{"run"}}, lively)
+	s.count(attempt{verdict: record.Unavailable, found: []string{"run"}}, lively)
 	require.Equal(t, 2, s.failed)
 	require.Equal(t,
 		"Of 3 failing schedules from the simulator, 1 also fail in netns. Of 2 failing schedules from netns, 1 also fail in the simulator.",

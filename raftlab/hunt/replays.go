@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/docgen"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
@@ -33,7 +33,7 @@ type carried struct {
 	found  bool // a failing schedule was found
 	failed int  // number of replays that failed
 	tries  int
-	sound  checker.Verdict // verdict of a replay without the bug
+	sound  record.Verdict // verdict of a replay without the bug
 }
 
 // nothing is the table cell for an environment in which no failing schedule was found.
@@ -62,7 +62,7 @@ func (c *Campaign) byReplays() means {
 			switch {
 			case err != nil:
 				f.wrong = err.Error()
-			case there.sound == checker.Violation || back.sound == checker.Violation:
+			case there.sound == record.Violation || back.sound == record.Violation:
 				f.wrong = "a replay without the bug also found a violation"
 			}
 			f.row = []string{there.String(), back.String()}
@@ -165,7 +165,7 @@ func (c *Campaign) search(ctx context.Context, m mutants.Mutant) (dir string, er
 		if err != nil {
 			return "", err
 		}
-		if a.verdict != checker.Pass && Repeatable(a.dir) > 0 {
+		if a.verdict != record.Pass && Repeatable(a.dir) > 0 {
 			return a.dir, nil
 		}
 	}

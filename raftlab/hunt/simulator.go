@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/raftlab/mutants"
 	"coup/raftlab/sweep"
@@ -153,7 +153,7 @@ func (c *Campaign) sweep(ctx context.Context, program string, extra []string, on
 		return ended("crash", first)
 	}
 	if len(result.Failures) > 0 {
-		if f := result.Failures[0]; f.Verdict == checker.Harness {
+		if f := result.Failures[0]; f.Verdict == record.Harness {
 			return result, fmt.Errorf("harness error, which does not count as a detection: seed %d, %s: %s", f.Seed, f.Check,
 				f.Text)
 		}

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/internal/run/runner"
 	"coup/raftnode/replica"
@@ -13,7 +12,7 @@ import (
 // A round is one status query sent to all nodes at once.
 type round struct {
 	asked   time.Duration
-	answers []checker.Observation
+	answers []record.Observation
 	waiting []bool
 	left    int
 	done    func(runner.Round)
@@ -32,11 +31,11 @@ func (w *World) Observe(done func(runner.Round)) {
 // observe delivers the status query to the nodes.
 func (w *World) observe(r *round) {
 	members, _ := w.configured()
-	r.answers, r.waiting = make([]checker.Observation, len(w.nodes)), make([]bool, len(w.nodes))
+	r.answers, r.waiting = make([]record.Observation, len(w.nodes)), make([]bool, len(w.nodes))
 	for i, n := range w.nodes {
 		if r.waiting[i] = members.Contains(n.id) && !n.lost; r.waiting[i] {
 			r.left++
-			r.answers[i] = checker.Observation{Node: string(n.id), Asked: r.asked, Time: r.asked + observeTimeout,
+			r.answers[i] = record.Observation{Node: string(n.id), Asked: r.asked, Time: r.asked + observeTimeout,
 				Error: "timeout: the request timed out"}
 		}
 	}
@@ -95,18 +94,18 @@ func (w *World) reportRound(r *round) {
 	if i := slices.Index(w.rounds, r); i >= 0 {
 		w.rounds, r.waiting = slices.Delete(w.rounds, i, i+1), nil
 		w.told = true
-		members := slices.DeleteFunc(r.answers, func(o checker.Observation) bool { return o.Node == "" })
+		members := slices.DeleteFunc(r.answers, func(o record.Observation) bool { return o.Node == "" })
 		r.done(runner.Round{Nodes: members, Deaths: w.deaths})
 	}
 }
 
-func observation(n *node, s replica.Status) checker.Observation {
-	o := checker.Observation{
+func observation(n *node, s replica.Status) record.Observation {
+	o := record.Observation{
 		Node: string(n.id), Role: s.Role.String(), Term: s.Term, Leader: string(s.Leader), Vote: string(s.Vote),
 		Commit: s.Commit, Applied: s.Applied, State: record.NumericHash(s.StateHash), Wiped: n.wiped,
 	}
 	for _, led := range s.Leaderships {
-		o.Reigns = append(o.Reigns, checker.Leadership(led))
+		o.Reigns = append(o.Reigns, record.Leadership(led))
 	}
 	return o
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/run/runner"
@@ -151,7 +152,7 @@ func (g *game) judge() error {
 	if err != nil {
 		return err
 	}
-	for _, key := range checker.Linearizability(context.Background(), checker.Evidence{Ops: ops},
+	for _, key := range checker.Linearizability(context.Background(), record.Evidence{Ops: ops},
 		checker.Options{Workers: 1}).Suspect {
 		return fmt.Errorf("key %s: %s: %v", key.Key, key.Outcome, key.Explanation)
 	}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
+	"coup/checker/register"
 	"coup/internal/campaign"
 	"coup/internal/process"
 	"coup/internal/run/runner"
@@ -58,25 +60,25 @@ const (
 func Checks() []Check { return []Check{Invariants, Linearizability, Liveness} }
 
 // counts reports whether a failure reason belongs to the group. Every reason belongs to the empty Check.
-func (c Check) counts(r checker.Reason) bool {
+func (c Check) counts(r record.Reason) bool {
 	switch c {
 	case Invariants:
 		return r.Checker == runner.NameInvariants
 	case Linearizability:
 		return r.Checker == checker.NameLinearizability || r.Checker == checker.NameObjects
 	case Liveness:
-		return r.Checker == runner.NameLiveness || r.Verdict == checker.Unavailable
+		return r.Checker == runner.NameLiveness || r.Verdict == record.Unavailable
 	}
 	return true
 }
 
 // A Failure describes a failed run.
 type Failure struct {
-	Seed    uint64          `json:"seed"`
-	Verdict checker.Verdict `json:"verdict"`
-	Check   string          `json:"check"` // a rule such as "I4" or "L1", or a checker's name
-	Text    string          `json:"text"`
-	Run     string          `json:"run"` // the command that reproduces the run
+	Seed    uint64         `json:"seed"`
+	Verdict record.Verdict `json:"verdict"`
+	Check   string         `json:"check"` // a rule such as "I4" or "L1", or a checker's name
+	Text    string         `json:"text"`
+	Run     string         `json:"run"` // the command that reproduces the run
 	// Proof is the number of operations needed to prove that the history is not linearizable. It is 0 for other
 	// failures.
 	Proof int `json:"proof,omitempty"`
@@ -189,7 +191,7 @@ func (s *sweep) watch(ctx context.Context, seed uint64) outcome {
 	}
 	out := outcome{Result: Result{First: seed, Runs: 1}, stuck: true}
 	out.fails(Failure{
-		Seed: seed, Verdict: checker.Violation, Check: runner.NameProcesses, Run: s.shape(seed).Command(),
+		Seed: seed, Verdict: record.Violation, Check: runner.NameProcesses, Run: s.shape(seed).Command(),
 		Text: fmt.Sprintf("The run is stuck: a node did not finish its step within %v.", s.patience()),
 	})
 	return out
@@ -269,7 +271,7 @@ func (r *Result) addFailure(f Failure) {
 	switch last := len(r.Failures) - 1; {
 	case len(r.Failures) < keptFailures:
 		r.Failures = append(r.Failures, f)
-	case checker.Compare(f.Verdict, r.Failures[last].Verdict) < 0:
+	case record.Compare(f.Verdict, r.Failures[last].Verdict) < 0:
 		r.Failures[last] = f // the sweep's verdict is derived from this list
 	}
 }
@@ -281,7 +283,7 @@ const refereedOneIn = 8
 func (o Options) run(ctx context.Context, seed uint64, script *sim.Script) (out outcome) {
 	run := o.shape(seed)
 	out.First, out.Runs = seed, 1
-	fail := func(verdict checker.Verdict, check, text string) {
+	fail := func(verdict record.Verdict, check, text string) {
 		out.fails(Failure{Seed: seed, Verdict: verdict, Check: check, Text: text, Run: run.Command()})
 	}
 	defer func() {
@@ -292,7 +294,7 @@ func (o Options) run(ctx context.Context, seed uint64, script *sim.Script) (out 
 	}()
 	world, err := newWorld(run.Options, o.Only == Linearizability || o.Only == Liveness, nil, script)
 	if err != nil {
-		fail(checker.Harness, checker.NameHarness, err.Error())
+		fail(record.Harness, checker.NameHarness, err.Error())
 		return out
 	}
 	defer world.Close()
@@ -312,7 +314,7 @@ func (o Options) run(ctx context.Context, seed uint64, script *sim.Script) (out 
 	reasons := report.Reasons
 	if world.Failure() != nil { // a failed world cannot heal its faults, which is no harness error
 		reasons = slices.DeleteFunc(slices.Clone(reasons),
-			func(r checker.Reason) bool { return r.Verdict == checker.Harness && !inside(r) })
+			func(r record.Reason) bool { return r.Verdict == record.Harness && !inside(r) })
 	}
 	if reason, failed := o.foremost(reasons); failed {
 		fail(reason.Verdict, nameOf(reason, world), reason.Text)
@@ -327,12 +329,12 @@ func (o Options) run(ctx context.Context, seed uint64, script *sim.Script) (out 
 }
 
 // unjudged reports whether r says that the linearizability search exceeded its budget.
-func unjudged(r checker.Reason) bool {
-	return r.Verdict == checker.Inconclusive && Linearizability.counts(r)
+func unjudged(r record.Reason) bool {
+	return r.Verdict == record.Inconclusive && Linearizability.counts(r)
 }
 
 // proofOf returns the number of operations in the first violation that has a proof, or 0.
-func proofOf(result checker.LinearizabilityResult) int {
+func proofOf(result register.LinearizabilityResult) int {
 	for _, key := range result.Suspect {
 		if key.Proof > 0 {
 			return key.Proof
@@ -344,10 +346,10 @@ func proofOf(result checker.LinearizabilityResult) int {
 // foremost returns the reason that best explains a failure. Among the most severe reasons, it prefers one detected
 // inside the nodes to its client-visible consequences. An inconclusive result does not fail a run, because a sweep's
 // coverage is assessed over all its runs.
-func (o Options) foremost(reasons []checker.Reason) (best checker.Reason, failed bool) {
+func (o Options) foremost(reasons []record.Reason) (best record.Reason, failed bool) {
 	for _, r := range reasons {
 		switch {
-		case r.Verdict == checker.Inconclusive, !o.Only.counts(r):
+		case r.Verdict == record.Inconclusive, !o.Only.counts(r):
 		case !failed, r.Verdict == best.Verdict && inside(r) && !inside(best):
 			best, failed = r, true
 		}
@@ -356,12 +358,12 @@ func (o Options) foremost(reasons []checker.Reason) (best checker.Reason, failed
 }
 
 // inside reports whether r was detected by the simulator rather than in the clients' history.
-func inside(r checker.Reason) bool {
+func inside(r record.Reason) bool {
 	return r.Checker == runner.NameInvariants || r.Checker == runner.NameLiveness || r.Checker == runner.NameProcesses
 }
 
 // nameOf returns the most specific name of the check that produced r.
-func nameOf(r checker.Reason, w World) string {
+func nameOf(r record.Reason, w World) string {
 	switch r.Checker {
 	case runner.NameInvariants, runner.NameLiveness:
 		if failure := w.Failure(); failure != nil {
@@ -372,9 +374,9 @@ func nameOf(r checker.Reason, w World) string {
 }
 
 // blame classifies a panic by its stack trace. A panic in raftnode is a violation; any other panic is a harness error.
-func blame(stack []byte) (checker.Verdict, string) {
+func blame(stack []byte) (record.Verdict, string) {
 	if sim.ByNode(stack) {
-		return checker.Violation, runner.NameProcesses
+		return record.Violation, runner.NameProcesses
 	}
-	return checker.Harness, checker.NameHarness
+	return record.Harness, checker.NameHarness
 }

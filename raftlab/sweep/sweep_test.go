@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/run/runner"
 	"coup/internal/version"
 	"coup/nemesis"
@@ -61,7 +62,7 @@ func TestTheFirstFailureIsThatOfTheLowestSeed(t *testing.T) {
 		r := Sweep(t.Context(), o, nil)
 		require.Len(t, r.Failures, 1)
 		require.EqualValues(t, 15, r.Failures[0].Seed)
-		require.Equal(t, checker.Harness, r.Failures[0].Verdict)
+		require.Equal(t, record.Harness, r.Failures[0].Verdict)
 		require.Contains(t, r.Failures[0].Text, "locusts")
 		require.Equal(t, 6, r.Runs)
 		r.Took, r.Playing, r.Judging = 0, 0, 0
@@ -90,21 +91,21 @@ func TestKeepGoingCounts(t *testing.T) {
 func TestTheStrongestFailureIsTold(t *testing.T) {
 	r := Result{Checks: map[string]int{}}
 	for seed := range uint64(3 * keptFailures) {
-		f := Failure{Seed: seed, Verdict: checker.Unavailable, Check: "L1"}
+		f := Failure{Seed: seed, Verdict: record.Unavailable, Check: "L1"}
 		if seed == 2*keptFailures {
-			f.Verdict, f.Check = checker.Violation, "I4"
+			f.Verdict, f.Check = record.Violation, "I4"
 		}
 		r.add(Result{Failures: []Failure{f}})
 	}
 	require.Len(t, r.Failures, keptFailures)
-	require.Equal(t, Failure{Seed: 2 * keptFailures, Verdict: checker.Violation, Check: "I4"}, r.Failures[keptFailures-1])
+	require.Equal(t, Failure{Seed: 2 * keptFailures, Verdict: record.Violation, Check: "I4"}, r.Failures[keptFailures-1])
 }
 
 // Catches a sweep that passes although the check of its registers or other objects was inconclusive.
 func TestWhatWasNotJudgedIsCounted(t *testing.T) {
 	for name, want := range map[string]bool{checker.NameLinearizability: true, checker.NameObjects: true,
 		checker.NameCoverage: false} {
-		require.Equal(t, want, unjudged(checker.Reason{Verdict: checker.Inconclusive, Checker: name}), name)
+		require.Equal(t, want, unjudged(record.Reason{Verdict: record.Inconclusive, Checker: name}), name)
 	}
 }
 
@@ -207,11 +208,11 @@ func (watcher) Note(time.Duration, string) {}
 func TestBlame(t *testing.T) {
 	for _, c := range []struct {
 		through string
-		want    checker.Verdict
+		want    record.Verdict
 	}{
-		{"coup/raftnode/raft.(*Raft).Step(0x1)", checker.Violation},
-		{"coup/raftlab/sim.(*World).step(0x1)", checker.Harness},
-		{"coup/nemesis.split(0x1)", checker.Harness},
+		{"coup/raftnode/raft.(*Raft).Step(0x1)", record.Violation},
+		{"coup/raftlab/sim.(*World).step(0x1)", record.Harness},
+		{"coup/nemesis.split(0x1)", record.Harness},
 	} {
 		stack := fmt.Sprintf(
 			"goroutine 7 [running]:\nruntime/debug.Stack()\ncoup/raftlab/sweep.Options.run.func2()\n\t/x.go:1\npanic({0x1, 0x2})\n\t/panic.go:1\n%s\n\t/y.go:2\ncoup/raftlab/sim.(*World).Wait(0x1)\n\t/z.go:3\n",
@@ -224,22 +225,22 @@ func TestBlame(t *testing.T) {
 // Catches a weaker reason that hides a stronger one, and a consequence of a violated invariant that hides the
 // violation.
 func TestForemost(t *testing.T) {
-	read := checker.Reason{Verdict: checker.Violation, Checker: checker.NameLinearizability}
-	inner := checker.Reason{Verdict: checker.Violation, Checker: runner.NameInvariants}
-	stuck := checker.Reason{Verdict: checker.Unavailable, Checker: runner.NameLiveness}
-	hole := checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameCoverage}
+	read := record.Reason{Verdict: record.Violation, Checker: checker.NameLinearizability}
+	inner := record.Reason{Verdict: record.Violation, Checker: runner.NameInvariants}
+	stuck := record.Reason{Verdict: record.Unavailable, Checker: runner.NameLiveness}
+	hole := record.Reason{Verdict: record.Inconclusive, Checker: checker.NameCoverage}
 	for _, c := range []struct {
 		only    Check
-		reasons []checker.Reason
+		reasons []record.Reason
 		want    string
 	}{
-		{"", []checker.Reason{read, inner, stuck, hole}, runner.NameInvariants},
-		{"", []checker.Reason{hole}, ""},
-		{"", []checker.Reason{stuck, hole}, runner.NameLiveness},
-		{Linearizability, []checker.Reason{read, inner, stuck}, checker.NameLinearizability},
-		{Linearizability, []checker.Reason{inner, stuck}, ""},
-		{Liveness, []checker.Reason{read, stuck}, runner.NameLiveness},
-		{Invariants, []checker.Reason{read, stuck}, ""},
+		{"", []record.Reason{read, inner, stuck, hole}, runner.NameInvariants},
+		{"", []record.Reason{hole}, ""},
+		{"", []record.Reason{stuck, hole}, runner.NameLiveness},
+		{Linearizability, []record.Reason{read, inner, stuck}, checker.NameLinearizability},
+		{Linearizability, []record.Reason{inner, stuck}, ""},
+		{Liveness, []record.Reason{read, stuck}, runner.NameLiveness},
+		{Invariants, []record.Reason{read, stuck}, ""},
 	} {
 		best, failed := Options{Only: c.only}.foremost(c.reasons)
 		require.Equal(t, c.want != "", failed)
@@ -269,7 +270,7 @@ func TestARunThatDoesNotEndEndsTheSweep(t *testing.T) {
 	close(release)
 	require.Len(t, r.Failures, 1)
 	require.Equal(t, uint64(3), r.Failures[0].Seed)
-	require.Equal(t, checker.Violation, r.Failures[0].Verdict)
+	require.Equal(t, record.Violation, r.Failures[0].Verdict)
 	require.Equal(t, runner.NameProcesses, r.Failures[0].Check)
 	require.Contains(t, r.Failures[0].Run, "--seed 3 ")
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/model"
 	"coup/history"
 	"coup/internal/run/runner"
 	"coup/systems/raftnode"
@@ -39,7 +39,7 @@ func TestEachWorkloadRunsInTheSimulator(t *testing.T) {
 					done[op.F]++
 				}
 			}
-			for _, f := range checker.Does(w.Model()) {
+			for _, f := range model.Does(w.Model()) {
 				require.Positive(t, done[f], f)
 			}
 		})

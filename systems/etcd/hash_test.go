@@ -9,7 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/raftstate"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/systems"
 )
@@ -52,13 +53,13 @@ func (m *hashedMember) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // observer returns a function that observes the member at a revision.
-func (m *hashedMember) observer(t *testing.T, name string) func(revision uint64) checker.Observation {
+func (m *hashedMember) observer(t *testing.T, name string) func(revision uint64) record.Observation {
 	server := httptest.NewServer(m)
 	t.Cleanup(server.Close)
 	connection, err := System{}.Connect(systems.Settings{}, nil)
 	require.NoError(t, err)
 	t.Cleanup(connection.Close)
-	return func(revision uint64) checker.Observation {
+	return func(revision uint64) record.Observation {
 		m.revision = revision
 		return connection.Observe(t.Context(), cluster.Node{ID: name, ClientURL: server.URL})
 	}
@@ -84,12 +85,12 @@ func TestMembersThatDifferUnderLoadAreReported(t *testing.T) {
 	first := (&hashedMember{version: 3}).observer(t, "n1")(300)
 	equal := (&hashedMember{version: 3}).observer(t, "n2")(310)
 	different := (&hashedMember{version: 2}).observer(t, "n3")(320)
-	require.Empty(t, checker.States([]checker.Observation{first, equal}).Broken)
-	require.Len(t, checker.States([]checker.Observation{first, different}).Broken, 1)
+	require.Empty(t, raftstate.States([]record.Observation{first, equal}).Broken)
+	require.Len(t, raftstate.States([]record.Observation{first, different}).Broken, 1)
 }
 
 func TestTheHashCoversEveryValue(t *testing.T) {
-	scanned := func(name, value string, revisions ...uint64) (o checker.Observation) {
+	scanned := func(name, value string, revisions ...uint64) (o record.Observation) {
 		observe := (&hashedMember{extra: 2 * maxPage, value: value}).observer(t, name)
 		for _, revision := range revisions {
 			require.Zero(t, o.HashPosition(), "a part of the keys is no hash")

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strings"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 )
 
@@ -21,7 +21,7 @@ type status struct {
 	Applied uint64 `json:"applied"`
 }
 
-// roles maps etcd's role names to those of checker.Observation.
+// roles maps etcd's role names to those of record.Observation.
 var roles = map[string]string{"StateLeader": "leader", "StateFollower": "follower", "StateCandidate": "candidate",
 	"StatePreCandidate": "pre-candidate"}
 
@@ -45,8 +45,8 @@ func (b ballot) after(s status) ballot {
 
 // Observe implements systems.Connection. It reads the term from /debug/vars, because the term in the status API is only
 // the term of the last applied entry.
-func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
-	o := checker.Observation{Node: node.ID}
+func (c *connection) Observe(ctx context.Context, node cluster.Node) record.Observation {
+	o := record.Observation{Node: node.ID}
 	raft, err := c.raft(ctx, node.ClientURL)
 	var store struct {
 		Header  header `json:"header"`

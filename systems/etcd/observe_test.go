@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/systems"
 )
@@ -31,13 +31,13 @@ func TestObserve(t *testing.T) {
 	connection, err := System{}.Connect(systems.Settings{}, func() []cluster.Node { return []cluster.Node{node} })
 	require.NoError(t, err)
 	defer connection.Close()
-	message := func(term, commit, applied int) checker.Observation {
+	message := func(term, commit, applied int) record.Observation {
 		raft = fmt.Sprintf(
 			`{"id":"ab","term":%d,"vote":"ab","commit":%d,"lead":"ab","raftState":"StateLeader","applied":%d,"progress":{}}`,
 			term, commit, applied)
 		return connection.Observe(t.Context(), node)
 	}
-	want := checker.Observation{Node: "n1", Role: "leader", Leader: "n1", Term: 4, Vote: "n1", Unsaved: true, Commit: 9,
+	want := record.Observation{Node: "n1", Role: "leader", Leader: "n1", Term: 4, Vote: "n1", Unsaved: true, Commit: 9,
 		Applied: 9}
 	require.Equal(t, want, message(4, 9, 8))
 	require.True(t, message(4, 10, 9).Unsaved, "this was committed before")

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
+	"coup/checker/model"
 	"coup/cluster"
 	"coup/internal/cluster/buildlog"
 	"coup/internal/systems/sqlclient"
@@ -86,8 +86,8 @@ func (s *System) Isolation() string { return s.description.Isolation }
 func (s *System) ConsistencyGuarantee() string { return s.Consistency }
 
 // QueueGuarantee implements systems.Queueing.
-func (s *System) QueueGuarantee() checker.QueueGuarantee {
-	return checker.QueueGuarantee{Delivery: s.Delivery, Ordering: s.Ordering}
+func (s *System) QueueGuarantee() model.QueueGuarantee {
+	return model.QueueGuarantee{Delivery: s.Delivery, Ordering: s.Ordering}
 }
 
 // Traits implements cluster.Software.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/systems"
@@ -401,7 +401,7 @@ client = ["sh", "asks.sh"]`)
 	c, err := s.Connect(systems.Settings{}, func() []cluster.Node { return nodes })
 	require.NoError(t, err)
 	defer c.Close()
-	seen := func(id string) (o checker.Observation) {
+	seen := func(id string) (o record.Observation) {
 		require.Eventually(t, func() bool { // the first response may be too late
 			o = c.Observe(t.Context(), cluster.Node{ID: id, ClientURL: server.URL})
 			return !strings.Contains(o.Error, "the client program")
@@ -411,18 +411,18 @@ client = ["sh", "asks.sh"]`)
 	hurried, cancel := context.WithTimeout(t.Context(), time.Microsecond)
 	defer cancel()
 	require.NotRegexp(t, "has (ended|exited)", c.Observe(hurried, cluster.Node{ID: "n1", ClientURL: server.URL}).Error)
-	require.Equal(t, checker.Observation{Node: "n1", Role: "leader", Leader: "n1"}, seen("n1"))
-	require.Equal(t, checker.Observation{Node: "n2", Role: "follower", Leader: "n1"}, seen("n2"))
+	require.Equal(t, record.Observation{Node: "n1", Role: "leader", Leader: "n1"}, seen("n1"))
+	require.Equal(t, record.Observation{Node: "n2", Role: "follower", Leader: "n1"}, seen("n2"))
 	require.Equal(t, "not ready: it copies", seen("n3").Error)
 	require.Equal(t, history.ErrorImpossible+": no table", seen("odd").Error)
-	require.Equal(t, checker.Observation{Node: "n4", Role: "leader", Leader: "n4", Of: []string{"shard 3"}}, seen("n4"))
+	require.Equal(t, record.Observation{Node: "n4", Role: "leader", Leader: "n4", Of: []string{"shard 3"}}, seen("n4"))
 	require.Equal(t, []string{"shard 1", "shard 2"}, seen("n5").Of)
 	require.Equal(t, "n4", seen("n6").Leader, "of the same part")
 	require.Contains(t, seen("n7").Error, "has of = 3: it must be a string")
-	require.Equal(t, checker.Observation{Node: "n8", Role: "leader", Leader: "n8", Term: 7, Unsaved: true}, seen("n8"))
+	require.Equal(t, record.Observation{Node: "n8", Role: "leader", Leader: "n8", Term: 7, Unsaved: true}, seen("n8"))
 	require.Contains(t, seen("n9").Error, `has term = "seven": it must be a whole number`)
 	require.Contains(t, seen("n0").Error, "has both of and term")
-	require.Equal(t, checker.Observation{Node: "hashed", Role: "leader", Leader: "hashed", Commit: 9, Applied: 9,
+	require.Equal(t, record.Observation{Node: "hashed", Role: "leader", Leader: "hashed", Commit: 9, Applied: 9,
 		State: "12"}, seen("hashed"))
 	require.Equal(t, "leader", seen("capital").Role)
 	require.Equal(t, "leader", seen("boolean").Role)

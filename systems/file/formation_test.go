@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/workload"
@@ -92,8 +92,8 @@ func (*slowElection) Nodes() []cluster.Node     { return memberNodes }
 func (*slowElection) Close()                    {}
 func (c *slowElection) Client() workload.Client { return c }
 
-func (*slowElection) Observe(context.Context, cluster.Node) checker.Observation {
-	return checker.Observation{}
+func (*slowElection) Observe(context.Context, cluster.Node) record.Observation {
+	return record.Observation{}
 }
 
 func (c *slowElection) Process(context.Context, string) (cluster.ProcessState, error) {

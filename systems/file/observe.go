@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/systems"
@@ -29,7 +29,7 @@ const (
 const observeTimeout = 2 * time.Second
 
 // Observe implements systems.Connection.
-func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
+func (c *connection) Observe(ctx context.Context, node cluster.Node) record.Observation {
 	o := systems.ObservePort(ctx, node)
 	withoutTCP := c.transport.mayLackTCP(o.Error == "")
 	if o.Error == "" {
@@ -63,8 +63,8 @@ func (t *transport) mayLackTCP(accepted bool) bool {
 }
 
 // askClient observes a node through the requests ready and role, as far as the client program supports them.
-func (c *connection) askClient(ctx context.Context, node cluster.Node) checker.Observation {
-	o := checker.Observation{Node: node.ID}
+func (c *connection) askClient(ctx context.Context, node cluster.Node) record.Observation {
+	o := record.Observation{Node: node.ID}
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
 	for _, about := range []history.F{requestReady, requestRole} {

@@ -16,7 +16,7 @@ import (
 	"strconv"
 	"strings"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/process"
@@ -102,8 +102,8 @@ func (c connection) Client() workload.Client { return c }
 func (c connection) FloodClient() workload.Client { return c }
 
 // Observe implements systems.Connection.
-func (c connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
-	o := checker.Observation{Node: node.ID}
+func (c connection) Observe(ctx context.Context, node cluster.Node) record.Observation {
+	o := record.Observation{Node: node.ID}
 	a, err := c.request(ctx, http.MethodGet, node.ClientURL+"/status", "")
 	if err == nil && a.status != http.StatusOK {
 		err = fmt.Errorf("HTTP status %d", a.status)
@@ -112,7 +112,7 @@ func (c connection) Observe(ctx context.Context, node cluster.Node) checker.Obse
 		err = json.Unmarshal(a.body, &o) // the response uses the field names of an Observation
 	}
 	if err != nil {
-		return checker.Observation{Node: node.ID, Error: err.Error()}
+		return record.Observation{Node: node.ID, Error: err.Error()}
 	}
 	return o
 }

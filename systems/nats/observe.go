@@ -5,7 +5,7 @@ import (
 	"errors"
 	"strings"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 )
 
@@ -50,14 +50,14 @@ type group struct {
 
 // Observe implements systems.Connection. It reports the stream's leader or, if the server does not know the stream, the
 // meta leader. The first call that sees a leader creates the stream.
-func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
-	o := checker.Observation{Node: node.ID, Role: "follower", Unsaved: true}
+func (c *connection) Observe(ctx context.Context, node cluster.Node) record.Observation {
+	o := record.Observation{Node: node.ID, Role: "follower", Unsaved: true}
 	if c.standalone {
 		return c.observeStandalone(ctx, node)
 	}
 	var status server
 	if err := c.monitor(ctx, node, "JSZ", object{"accounts": true, "streams": true}, &status); err != nil {
-		return checker.Observation{Node: node.ID, Error: err.Error()}
+		return record.Observation{Node: node.ID, Error: err.Error()}
 	}
 	o.Leader = nodeOf(status.Meta.Leader)
 	name := ""
@@ -79,7 +79,7 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 	switch {
 	case errors.Is(err, errNoResponders): // servers before v2.11 do not support RAFTZ
 	case err != nil:
-		return checker.Observation{Node: node.ID, Error: err.Error()}
+		return record.Observation{Node: node.ID, Error: err.Error()}
 	case g.Term > 0:
 		// The leader must come from the same snapshot as the term.
 		o.Role, o.Term = strings.ToLower(g.State), g.Term
@@ -95,14 +95,14 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 }
 
 // observeStandalone reports a standalone server as its own leader, once its stream has been created.
-func (c *connection) observeStandalone(ctx context.Context, node cluster.Node) checker.Observation {
+func (c *connection) observeStandalone(ctx context.Context, node cluster.Node) record.Observation {
 	if err := c.monitor(ctx, node, "JSZ", object{}, &server{}); err != nil {
-		return checker.Observation{Node: node.ID, Error: err.Error()}
+		return record.Observation{Node: node.ID, Error: err.Error()}
 	}
 	if err := c.make(ctx, node, node.ID); err != nil {
-		return checker.Observation{Node: node.ID, Error: "the stream could not be created: " + err.Error()}
+		return record.Observation{Node: node.ID, Error: "the stream could not be created: " + err.Error()}
 	}
-	return checker.Observation{Node: node.ID, Role: "leader", Leader: node.ID, Unsaved: true}
+	return record.Observation{Node: node.ID, Role: "leader", Leader: node.ID, Unsaved: true}
 }
 
 // group queries a server's state in a Raft group. It returns the zero group if there is none of that name.

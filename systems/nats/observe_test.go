@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/systems"
 )
@@ -21,19 +21,19 @@ func TestObserve(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		raft string
-		want checker.Observation
+		want record.Observation
 	}{
 		"it leads": {`{"data":{"APP":{"S-R3F-x":{"id":"aa","state":"LEADER","term":4,"voted_for":"aa","leader":"aa"}}}}`,
-			checker.Observation{Role: "leader", Leader: "n1", Term: 4, Vote: "n1"}},
+			record.Observation{Role: "leader", Leader: "n1", Term: 4, Vote: "n1"}},
 		"it led a moment ago": {
 			`{"data":{"APP":{"S-R3F-x":{"id":"aa","state":"FOLLOWER","term":5,"leader":"bb","peers":{"bb":{"name":"n2-1"}}}}}}`,
-			checker.Observation{Role: "follower", Leader: "n2", Term: 5, Unsaved: true}},
+			record.Observation{Role: "follower", Leader: "n2", Term: 5, Unsaved: true}},
 		"it campaigns, and has not voted yet": {
 			`{"data":{"APP":{"S-R3F-x":{"id":"aa","state":"CANDIDATE","term":5,"voted_for":"bb","peers":{"bb":{"name":"n2-1"}}}}}}`,
-			checker.Observation{Role: "candidate", Term: 5, Unsaved: true}},
+			record.Observation{Role: "candidate", Term: 5, Unsaved: true}},
 		"a term of another group": {`{"data":{"APP":{"C-R3F-y":{"id":"aa","state":"LEADER","term":9}}}}`,
-			checker.Observation{Role: "leader", Leader: "n1", Unsaved: true}},
-		"a server that tells none": {"nobody", checker.Observation{Role: "leader", Leader: "n1", Unsaved: true}},
+			record.Observation{Role: "leader", Leader: "n1", Unsaved: true}},
+		"a server that tells none": {"nobody", record.Observation{Role: "leader", Leader: "n1", Unsaved: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			answers := maps.Clone(base)

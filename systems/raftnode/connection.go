@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/raftnode/client"
@@ -61,8 +60,8 @@ func (c *connection) FloodClient() workload.Client {
 
 // Observe implements systems.Connection. It also registers the node's address, so that clients can reach a new node
 // from then on.
-func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
-	failed := func(err error) checker.Observation { return checker.Observation{Node: node.ID, Error: err.Error()} }
+func (c *connection) Observe(ctx context.Context, node cluster.Node) record.Observation {
+	failed := func(err error) record.Observation { return record.Observation{Node: node.ID, Error: err.Error()} }
 	if err := c.learn(node); err != nil {
 		return failed(err)
 	}
@@ -71,12 +70,12 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 		return failed(err)
 	}
 	id := c.translator(node, string(s.ID))
-	o := checker.Observation{
+	o := record.Observation{
 		Node: node.ID, Role: s.Role, Term: s.Term, Leader: id(s.Leader), Vote: id(s.Vote), Commit: s.Commit,
 		Applied: s.Applied, State: record.NumericHash(s.StateHash),
 	}
 	for _, led := range s.Reigns {
-		o.Reigns = append(o.Reigns, checker.Leadership(led))
+		o.Reigns = append(o.Reigns, record.Leadership(led))
 	}
 	return o
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/register"
 	"coup/cluster"
 	"coup/systems"
 	"coup/workload"
@@ -18,16 +18,16 @@ func TestReadsByLeaseNeedLeases(t *testing.T) {
 	for _, c := range []struct {
 		reads string
 		flags []string
-		want  *checker.LeaseBound
+		want  *register.LeaseBound
 		ok    bool
 	}{
 		{workload.Linearizable, nil, nil, true},
 		{"", nil, nil, true},
-		{workload.Linearizable, []string{"--lease-drift=5"}, &checker.LeaseBound{Drift: 5, Patience: 450 * time.Millisecond},
+		{workload.Linearizable, []string{"--lease-drift=5"}, &register.LeaseBound{Drift: 5, Patience: 450 * time.Millisecond},
 			true},
-		{workload.Lease, nil, &checker.LeaseBound{Drift: 10, Patience: 450 * time.Millisecond}, true},
+		{workload.Lease, nil, &register.LeaseBound{Drift: 10, Patience: 450 * time.Millisecond}, true},
 		{workload.Mixed, []string{"--lease-drift", "50", "--election-ticks=5", "--tick=100ms"},
-			&checker.LeaseBound{Drift: 50, Patience: 400 * time.Millisecond}, true},
+			&register.LeaseBound{Drift: 50, Patience: 400 * time.Millisecond}, true},
 		{workload.Lease, []string{"--lease-drift=0"}, nil, false},
 	} {
 		s := systems.Settings{Reads: c.reads, Cluster: cluster.Options{NodeArguments: c.flags,

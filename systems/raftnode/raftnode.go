@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"coup/checker"
+	"coup/checker/register"
 	"coup/cluster"
 	"coup/cluster/inject"
 	"coup/nemesis"
@@ -146,13 +146,13 @@ func timing(arguments []string) (tick time.Duration, electionTicks, drift int) {
 }
 
 // LeaseBound implements systems.Leased.
-func (System) LeaseBound(s systems.Settings) *checker.LeaseBound {
+func (System) LeaseBound(s systems.Settings) *register.LeaseBound {
 	tick, ticks, drift := timing(nodeArguments(s.Cluster))
 	if drift <= 0 {
 		return nil
 	}
 	// A voter's first tick may come immediately.
-	return &checker.LeaseBound{Drift: drift, Patience: time.Duration(max(1, ticks-1)) * tick}
+	return &register.LeaseBound{Drift: drift, Patience: time.Duration(max(1, ticks-1)) * tick}
 }
 
 // ElectionTimeout implements systems.Electing.

@@ -5,6 +5,7 @@ import (
 	"path"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/results/answers"
 )
@@ -14,7 +15,7 @@ func (r Report) Answers(dir string) answers.Answers {
 	t := answers.Test{Report: checker.Report{Verdict: r.Verdict}, Failure: r.leadingFailure(dir)}
 	withRegisters := 0
 	for _, c := range r.Cells {
-		if c.Scope == nil || c.Verdict == checker.Harness {
+		if c.Scope == nil || c.Verdict == record.Harness {
 			continue
 		}
 		t.Report.Scope = t.Report.Scope.Merge(c.Scope)
@@ -33,7 +34,7 @@ func (r Report) Answers(dir string) answers.Answers {
 			t.Report.DistinctFailures = append(t.Report.DistinctFailures, s.Failure)
 		}
 	}
-	if r.Verdict == checker.Inconclusive {
+	if r.Verdict == record.Inconclusive {
 		t.Report.Reasons = append(t.Report.Reasons, r.Unresolved...)
 	}
 	if len(r.Undone) > 0 {
@@ -71,7 +72,7 @@ func (c Result) link(dir string, f *answers.Failure) bool {
 }
 
 // withoutTexts returns a scope without the parts that only the report of its cell shows. s may be nil.
-func withoutTexts(s *checker.Scope) *checker.Scope {
+func withoutTexts(s *record.Scope) *record.Scope {
 	if s == nil {
 		return nil
 	}

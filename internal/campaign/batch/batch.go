@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign"
 	"coup/internal/campaign/search"
 	"coup/internal/judge/outcome"
@@ -23,11 +23,11 @@ import (
 // A Result is the outcome of a cell.
 type Result struct {
 	Cell
-	Verdict checker.Verdict `json:"verdict"`
-	Reasons []string        `json:"reasons"`
-	SeenBy  []string        `json:"seen_by,omitempty"` // the checkers whose findings decided the verdict
-	Took    time.Duration   `json:"took_ns"`
-	Ops     int             `json:"operations,omitempty"`
+	Verdict record.Verdict `json:"verdict"`
+	Reasons []string       `json:"reasons"`
+	SeenBy  []string       `json:"seen_by,omitempty"` // the checkers whose findings decided the verdict
+	Took    time.Duration  `json:"took_ns"`
+	Ops     int            `json:"operations,omitempty"`
 	// Listed holds the links of its failures, if it failed and all of them match entries for known failures.
 	Listed []string `json:"listed,omitempty"`
 	// Untested explains why the expected failure cannot account for the verdict. It is empty if it can.
@@ -42,7 +42,7 @@ type Result struct {
 	// Checked has the summaries of the checkers that found the history consistent.
 	Checked []string `json:"checked,omitempty"`
 	// Scope has the counts and faults of its scope. It is nil for a sweep in the simulator, and before release 0.10.0.
-	Scope *checker.Scope `json:"scope,omitempty"`
+	Scope *record.Scope `json:"scope,omitempty"`
 	// Execution is nil if the cell had no verdict, or an earlier release ran it.
 	Execution *Execution `json:"execution,omitempty"`
 
@@ -51,22 +51,22 @@ type Result struct {
 
 // A Report is the outcome of a batch.
 type Report struct {
-	Schema     int             `json:"schema"` // 1
-	Profile    string          `json:"profile"`
-	Verdict    checker.Verdict `json:"verdict"`
-	Began      time.Time       `json:"began"`
-	Took       time.Duration   `json:"took_ns"`
-	Cells      []Result        `json:"cells"`
-	Undone     []Cell          `json:"undone"` // skipped, or not run because of the budget or an interrupt
-	Budget     time.Duration   `json:"budget_ns"`
-	Adaptation Adaptation      `json:"adaptation,omitzero"`
+	Schema     int            `json:"schema"` // 1
+	Profile    string         `json:"profile"`
+	Verdict    record.Verdict `json:"verdict"`
+	Began      time.Time      `json:"began"`
+	Took       time.Duration  `json:"took_ns"`
+	Cells      []Result       `json:"cells"`
+	Undone     []Cell         `json:"undone"` // skipped, or not run because of the budget or an interrupt
+	Budget     time.Duration  `json:"budget_ns"`
+	Adaptation Adaptation     `json:"adaptation,omitzero"`
 	// Begun is the cell that was running when the batch was killed or interrupted.
 	Begun *Result `json:"begun,omitempty"`
 	// CrashPoints is the coverage that this batch and earlier runs have reached, for each system that has any.
 	CrashPoints []CrashPoints `json:"crash_points,omitempty"`
 	Replays     []Replay      `json:"replays,omitempty"`
 	// Unresolved has a reason for each open failure that did not show, although nothing suggests that it is fixed.
-	Unresolved []checker.Reason `json:"unresolved,omitempty"`
+	Unresolved []record.Reason `json:"unresolved,omitempty"`
 	// Overview is the record of failures after the batch, for the systems that it tested.
 	Overview *overview.Overview `json:"overview,omitempty"`
 	Warnings []string           `json:"warnings,omitempty"` // problems with that record or the known failures
@@ -147,7 +147,7 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 		}
 		watch := b.newWatcher(result, r.Began)
 		if err := b.prepare(stopCtx, cell); err != nil {
-			result.Verdict, result.Reasons, result.Took = checker.Harness, []string{err.Error()}, time.Since(began)
+			result.Verdict, result.Reasons, result.Took = record.Harness, []string{err.Error()}, time.Since(began)
 		} else {
 			watch.during(killCtx, func() { b.do(stopCtx, killCtx, r.Began, &result, slot, limit) })
 		}
@@ -161,7 +161,7 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 		r.Cells = append(r.Cells, result)
 		b.shrinkToLimit(r, Result.passed)
 		r.Took = b.Budget - time.Until(ends)
-		if stopCtx.Err() != nil && (result.Verdict == checker.Inconclusive || result.Verdict == checker.Harness) {
+		if stopCtx.Err() != nil && (result.Verdict == record.Inconclusive || result.Verdict == record.Harness) {
 			r.Begun = &result
 		}
 		keep(r.Begun, b.Cells[i+1:])
@@ -198,7 +198,7 @@ func Merge(parts []Report) Report {
 		all.Replays, all.Warnings = append(all.Replays, p.Replays...), append(all.Warnings, p.Warnings...)
 		all.addInputWarnings(p.InputWarnings)
 		for _, reason := range p.Unresolved {
-			if !slices.ContainsFunc(all.Unresolved, func(other checker.Reason) bool { return other.Text == reason.Text }) {
+			if !slices.ContainsFunc(all.Unresolved, func(other record.Reason) bool { return other.Text == reason.Text }) {
 				all.Unresolved = append(all.Unresolved, reason)
 			}
 		}
@@ -220,7 +220,7 @@ func (b Batch) do(stopCtx, killCtx context.Context, round time.Time, r *Result, 
 	b.shareCrashPoints(dir)
 	known, err := r.knownFlag(arguments[0], dir)
 	if err != nil {
-		r.Verdict, r.Reasons = checker.Harness, []string{"The known failures could not be passed on: " + err.Error()}
+		r.Verdict, r.Reasons = record.Harness, []string{"The known failures could not be passed on: " + err.Error()}
 		return
 	}
 	var t outcome.Outcome
@@ -239,7 +239,7 @@ func (b Batch) do(stopCtx, killCtx context.Context, round time.Time, r *Result, 
 	t = r.implyForOlderProgram(t)
 	r.Run = failedRunOf(t)
 	r.Ops = t.Stats.Invoked
-	if child.TimedOut && t.Verdict == checker.Inconclusive {
+	if child.TimedOut && t.Verdict == record.Inconclusive {
 		r.Reasons = []string{fmt.Sprintf("The batch interrupted it after %v. Use a larger --budget.",
 			limit.Round(time.Second))}
 	}

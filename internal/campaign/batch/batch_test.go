@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/results/failurerecord"
 	"coup/internal/results/rundir"
 	"coup/internal/spec"
@@ -89,7 +89,7 @@ func TestTextStaysTextInMarkdown(t *testing.T) {
 	dir := t.TempDir()
 	hostile := "k is <img src=//x> ![a](//x)\n# | b"
 	r := Report{Profile: hostile, Cells: []Result{{Cell: Cell{Name: hostile, Command: []string{"run"}},
-		Verdict: checker.Violation, Reasons: []string{hostile}}}}
+		Verdict: record.Violation, Reasons: []string{hostile}}}}
 	require.NoError(t, r.Write(dir))
 	page, err := os.ReadFile(filepath.Join(dir, "summary.md"))
 	require.NoError(t, err)
@@ -101,7 +101,7 @@ func TestTextStaysTextInMarkdown(t *testing.T) {
 
 // standIn returns a fake coup binary. It prints a sweep's summary and exits with the given code, or writes a minimized
 // scenario.
-func standIn(t *testing.T, verdict checker.Verdict, code int) string {
+func standIn(t *testing.T, verdict record.Verdict, code int) string {
 	program := filepath.Join(t.TempDir(), "coup")
 	text := fmt.Sprintf(`#!/bin/sh
 if [ "$1" = shrink ]; then for last in "$@"; do :; done; echo "one line" > "${last#--output=}"; exit; fi
@@ -116,15 +116,15 @@ exit %[2]d
 // Catches a nightly batch that always fails on a known violation, and one that passes despite a new one.
 func TestAnExpectedFailureDoesNotFailTheBatch(t *testing.T) {
 	mark := filepath.Join(t.TempDir(), "prepared")
-	known := Known{Expect: checker.Violation, Link: "https://example.org/7", Prepare: []string{"sh", "-c", "echo x >> " + mark}}
-	night := func(verdict checker.Verdict, code int) Report {
+	known := Known{Expect: record.Violation, Link: "https://example.org/7", Prepare: []string{"sh", "-c", "echo x >> " + mark}}
+	night := func(verdict record.Verdict, code int) Report {
 		cell := Cell{Name: "a", Command: []string{"sweep"}, Program: standIn(t, verdict, code), Known: known}
 		b := Batch{Profile: Profile{Name: "mine", Budget: time.Hour, Disk: 1e9, Cells: []Cell{cell, cell}}, Dir: t.TempDir(),
 			OnResult: func(Result) {}}
 		return b.Run(t.Context(), t.Context())
 	}
-	r := night(checker.Violation, checker.Violation.ExitCode())
-	require.Equal(t, checker.Pass, r.Verdict)
+	r := night(record.Violation, record.Violation.ExitCode())
+	require.Equal(t, record.Pass, r.Verdict)
 	require.Empty(t, r.Broken())
 	require.Empty(t, r.Cells[0].Failed, "the next night does not begin with it")
 	require.Contains(t, r.Rows()[1][3], "known: https://example.org/7")
@@ -133,34 +133,34 @@ func TestAnExpectedFailureDoesNotFailTheBatch(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "x\n", string(prepared), "once for both")
 
-	r = night(checker.Pass, 0)
-	require.Equal(t, checker.Pass, r.Verdict)
+	r = night(record.Pass, 0)
+	require.Equal(t, record.Pass, r.Verdict)
 	require.Contains(t, r.Rows()[1][3], "not reproduced")
-	r = night(checker.Unavailable, checker.Unavailable.ExitCode())
-	require.Equal(t, checker.Unavailable, r.Verdict)
+	r = night(record.Unavailable, record.Unavailable.ExitCode())
+	require.Equal(t, record.Unavailable, r.Verdict)
 	require.Len(t, r.Broken(), 2)
 
-	crash := Result{Cell: Cell{Known: known}, Verdict: checker.Violation, SeenBy: []string{"linearizability", "processes"}}
+	crash := Result{Cell: Cell{Known: known}, Verdict: record.Violation, SeenBy: []string{"linearizability", "processes"}}
 	require.True(t, crash.AsExpected())
 	crash.Checkers = []string{"linearizability"}
 	require.False(t, crash.AsExpected(), "a crash was not known")
 	require.Contains(t, crash.known(), "processes reported it, and checkers lists only linearizability")
 
 	known.Prepare = []string{"sh", "-c", "echo no compiler; exit 1"}
-	r = night(checker.Pass, 0)
-	require.Equal(t, checker.Harness, r.Verdict)
+	r = night(record.Pass, 0)
+	require.Equal(t, record.Harness, r.Verdict)
 	require.Contains(t, r.Cells[0].Reasons[0], "exit status 1: no compiler")
 }
 
 // Catches a new failure that the page lists among the known ones.
 func TestThePageTellsNewsFromWhatIsKnown(t *testing.T) {
-	cell := func(name string, verdict checker.Verdict, k Known) Result {
+	cell := func(name string, verdict record.Verdict, k Known) Result {
 		return Result{Cell: Cell{Name: name, Known: k}, Verdict: verdict, Reasons: []string{"seen"}}
 	}
-	loss := Known{Expect: checker.Violation, Link: "manual"}
-	r := Report{Cells: []Result{cell("sound", checker.Pass, Known{}), cell("loses", checker.Violation, loss),
-		cell("hangs", checker.Unavailable, loss), cell("slow", checker.Inconclusive, Known{}),
-		cell("crashes", checker.Violation, Known{Expect: checker.Violation, Link: "issue", Bug: true})}}
+	loss := Known{Expect: record.Violation, Link: "manual"}
+	r := Report{Cells: []Result{cell("sound", record.Pass, Known{}), cell("loses", record.Violation, loss),
+		cell("hangs", record.Unavailable, loss), cell("slow", record.Inconclusive, Known{}),
+		cell("crashes", record.Violation, Known{Expect: record.Violation, Link: "issue", Bug: true})}}
 	shown := map[string][][]string{}
 	for _, table := range r.news() {
 		shown[table.Name] = table.Rows[1:]
@@ -184,7 +184,7 @@ func TestACellSaysHowLongItLasts(t *testing.T) {
 // Catches a cell that runs twice or never because the batch was killed, and a batch that passes on the cells that it
 // ran earlier.
 func TestAKilledBatchGoesOn(t *testing.T) {
-	program := standIn(t, checker.Pass, 0)
+	program := standIn(t, record.Pass, 0)
 	cell := func(name string) Cell {
 		return Cell{Name: name, Command: []string{"sweep", "--workload=" + name}, Program: program}
 	}
@@ -201,13 +201,13 @@ func TestAKilledBatchGoesOn(t *testing.T) {
 	require.Panics(t, func() { killed.Run(t.Context(), t.Context()) })
 	checked, err := rundir.LoadVerdict(b.Dir)
 	require.NoError(t, err)
-	require.Equal(t, checker.Inconclusive, checked.Verdict)
+	require.Equal(t, record.Inconclusive, checked.Verdict)
 	before, err := Interrupted(b.Dir)
 	require.NoError(t, err)
 	b.Resume(before)
 	b.OnResult = func(r Result) { require.Equal(t, "c", r.Name) }
 	r := b.Run(t.Context(), t.Context())
-	require.Equal(t, checker.Pass, r.Verdict)
+	require.Equal(t, record.Pass, r.Verdict)
 	require.Len(t, r.Cells, 3)
 	require.NoError(t, r.Write(b.Dir))
 	_, err = Interrupted(b.Dir)
@@ -221,11 +221,11 @@ func TestACellThatNeverEndsProvesNothing(t *testing.T) {
 	require.NoError(t, os.WriteFile(program, []byte("#!/bin/sh\nwhile :; do sleep 0.01; done\n"), 0o755))
 	b, r := Batch{Dir: t.TempDir()}, Result{Cell: Cell{Name: "run", Command: []string{"run"}, Program: program}, Dir: "a"}
 	b.do(t.Context(), t.Context(), time.Now(), &r, 10*time.Millisecond, 12*time.Millisecond)
-	require.Equal(t, checker.Inconclusive, r.Verdict)
+	require.Equal(t, record.Inconclusive, r.Verdict)
 	require.Contains(t, r.Reasons[0], "produced no verdict within")
 
 	b.Cells = []Cell{r.Cell, r.Cell}
-	b.Resume(Report{Cells: []Result{{Cell: r.Cell, Verdict: checker.Pass}}})
+	b.Resume(Report{Cells: []Result{{Cell: r.Cell, Verdict: record.Pass}}})
 	require.Len(t, b.Cells, 1)
 }
 
@@ -246,39 +246,39 @@ esac
 `
 	program := filepath.Join(t.TempDir(), "coup")
 	require.NoError(t, os.WriteFile(program, []byte(soak), 0o755))
-	for name, want := range map[string]checker.Verdict{"killed": checker.Pass, "interrupted": checker.Pass,
-		"ended": checker.Unavailable} {
+	for name, want := range map[string]record.Verdict{"killed": record.Pass, "interrupted": record.Pass,
+		"ended": record.Unavailable} {
 		t.Run(name, func(t *testing.T) {
 			cells := []Cell{{Name: "soak", Command: []string{"soak"}, Program: program}}
 			b := Batch{Profile: Profile{Name: "soak", Budget: time.Hour, Disk: 1e9, Cells: cells},
 				Dir: t.TempDir(), OnResult: func(Result) {}}
-			var record []string
+			var rec []string
 			stopCtx, stop := context.WithCancel(t.Context())
 			killed := make(chan Report, 1)
 			go func() {
 				defer stop()
-				for len(record) == 0 && t.Context().Err() == nil {
-					record, _ = filepath.Glob(filepath.Join(b.Dir, "cells", "*", "runs", "soak", "*", rundir.FileWindows))
+				for len(rec) == 0 && t.Context().Err() == nil {
+					rec, _ = filepath.Glob(filepath.Join(b.Dir, "cells", "*", "runs", "soak", "*", rundir.FileWindows))
 				}
 				r, _ := Interrupted(b.Dir)
 				killed <- r
 			}()
 			before := b.Run(stopCtx, t.Context())
-			require.Equal(t, checker.Inconclusive, before.Verdict)
+			require.Equal(t, record.Inconclusive, before.Verdict)
 			if found := <-killed; name == "killed" {
 				before = found
 			}
 			if name == "ended" {
 				ended := `{"schema":1,"begun":{"window_ns":1,"info":{"options":{}}}}` + "\n" +
 					`{"schema":1,"ended":{"verdict":"unavailable"}}` + "\n"
-				require.NoError(t, os.WriteFile(record[0], []byte(ended), 0o644))
+				require.NoError(t, os.WriteFile(rec[0], []byte(ended), 0o644))
 			}
 			b.Resume(before)
 			r := b.Run(t.Context(), t.Context())
 			require.Equal(t, want, r.Verdict, "%+v", r.Cells)
 			require.Len(t, r.Cells, 1)
 			require.Nil(t, r.Begun)
-			if want == checker.Pass {
+			if want == record.Pass {
 				require.Equal(t, 2*time.Hour, r.Cells[0].Took)
 			}
 		})
@@ -319,12 +319,12 @@ esac
 // although a cell never ran. It also catches a failure that is not minimized, or that the next nightly batch forgets.
 func TestBatch(t *testing.T) {
 	results := t.TempDir()
-	cell := func(name string, verdict checker.Verdict, code int) Cell {
+	cell := func(name string, verdict record.Verdict, code int) Cell {
 		program := standIn(t, verdict, code)
 		return Cell{Name: name, Command: []string{"sweep", "--workload=" + name}, Program: program,
 			Subject: failurerecord.Subject{Program: program, Settings: []string{spec.Simulated}}}
 	}
-	good, bad, lying := cell("good", checker.Pass, 0), cell("bad", checker.Violation, 1), cell("lying", checker.Pass, 1)
+	good, bad, lying := cell("good", record.Pass, 0), cell("bad", record.Violation, 1), cell("lying", record.Pass, 1)
 	run := func(cells ...Cell) Report {
 		b := Batch{Profile: Profile{Name: "mine", Budget: time.Hour, Disk: 1e9, Cells: cells},
 			Dir: t.TempDir(), Results: results, OnResult: func(Result) {}}
@@ -332,36 +332,36 @@ func TestBatch(t *testing.T) {
 		require.NoError(t, r.Write(b.Dir))
 		return r
 	}
-	require.Equal(t, checker.Pass, run(good).Verdict)
-	require.Equal(t, checker.Harness, run(good, lying).Verdict)
+	require.Equal(t, record.Pass, run(good).Verdict)
+	require.Equal(t, record.Harness, run(good, lying).Verdict)
 	r := run(bad, good)
-	require.Equal(t, checker.Violation, r.Verdict)
+	require.Equal(t, record.Violation, r.Verdict)
 	require.Len(t, r.Cells, 2)
 	require.Equal(t, "one line", r.Cells[0].Minimized)
-	require.Equal(t, checker.Pass, r.Cells[1].Verdict)
+	require.Equal(t, record.Pass, r.Cells[1].Verdict)
 
 	require.Equal(t, bad.Program+" sweep --workload=bad --first=7 --seeds=1", r.Overview.Failures[0].Command)
 	require.Equal(t, failurerecord.Reproduced, run(bad).Replays[0].Outcome)
 	require.NoError(t, os.WriteFile(bad.Program, []byte("#!/bin/sh\necho '{\"verdict\":\"pass\"}'\n"), 0o755))
 	r = run(bad)
-	require.Equal(t, checker.Pass, r.Verdict)
+	require.Equal(t, record.Pass, r.Verdict)
 	require.Equal(t, failurerecord.Passed, r.Replays[0].Outcome)
 
 	late := Batch{Profile: Profile{Budget: time.Hour, Cells: []Cell{good}}, Before: Report{Took: 55 * time.Minute},
 		Dir: t.TempDir(), OnResult: func(Result) {}}
 	require.Empty(t, late.Run(t.Context(), t.Context()).Undone, "time is kept for minimizing, and a cell goes without")
 
-	undone := Report{Cells: []Result{{Verdict: checker.Pass}}, Undone: []Cell{good}}
-	require.Equal(t, checker.Inconclusive, Merge([]Report{undone}).Verdict)
+	undone := Report{Cells: []Result{{Verdict: record.Pass}}, Undone: []Cell{good}}
+	require.Equal(t, record.Inconclusive, Merge([]Report{undone}).Verdict)
 }
 
 // Catches a cell that is interrupted because the first build of its image has used up its time.
 func TestImagesAreBuiltBeforeTheCellStarts(t *testing.T) {
-	program := standIn(t, checker.Pass, 0)
+	program := standIn(t, record.Pass, 0)
 	require.NoError(t, os.Chmod(program, 0o644))
 	cell := Cell{Name: "a", Command: []string{"sweep"}, Program: program,
 		BuildImages: func(context.Context, string) { require.NoError(t, os.Chmod(program, 0o755)) }}
 	b := Batch{Profile: Profile{Name: "mine", Budget: time.Hour, Disk: 1e9, Cells: []Cell{cell}}, Dir: t.TempDir(),
 		OnResult: func(Result) {}}
-	require.Equal(t, checker.Pass, b.Run(t.Context(), t.Context()).Verdict)
+	require.Equal(t, record.Pass, b.Run(t.Context(), t.Context()).Verdict)
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 )
 
 func TestCellMayOverrunWhileTheBatchHasTime(t *testing.T) {
@@ -25,11 +25,11 @@ func TestCellThatOverrunsNamesTheBudget(t *testing.T) {
 finish() { echo '{"verdict":"inconclusive","reasons":[{"text":"Interrupted."}]}'; exit %d; }
 trap finish INT TERM
 for _ in $(seq 100); do sleep 0.2; done
-`, checker.Inconclusive.ExitCode())
+`, record.Inconclusive.ExitCode())
 	require.NoError(t, os.WriteFile(program, []byte(script), 0o755))
 	r := Result{Cell: Cell{Command: []string{"run"}, Program: program}}
 	Batch{Dir: t.TempDir()}.do(t.Context(), t.Context(), time.Now(), &r, time.Second, 2*time.Second)
-	require.Equal(t, checker.Inconclusive, r.Verdict)
+	require.Equal(t, record.Inconclusive, r.Verdict)
 	require.Equal(t, []string{"The batch interrupted it after 2s. Use a larger --budget.", "Interrupted."}, r.Reasons)
 }
 
@@ -39,8 +39,8 @@ func TestDiskLimitKeepsUnexpectedFailuresLongest(t *testing.T) {
 		require.NoError(t, os.Mkdir(filepath.Join(b.Dir, dir), 0o755))
 		require.NoError(t, os.WriteFile(filepath.Join(b.Dir, dir, "log"), make([]byte, size), 0o644))
 	}
-	b.bound(Report{Cells: []Result{{Dir: "new", Verdict: checker.Violation},
-		{Dir: "known", Verdict: checker.Violation, Cell: Cell{Known: Known{Expect: checker.Violation}}}}})
+	b.bound(Report{Cells: []Result{{Dir: "new", Verdict: record.Violation},
+		{Dir: "known", Verdict: record.Violation, Cell: Cell{Known: Known{Expect: record.Violation}}}}})
 	require.DirExists(t, filepath.Join(b.Dir, "new"))
 	require.NoDirExists(t, filepath.Join(b.Dir, "known"))
 }

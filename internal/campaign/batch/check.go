@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge/outcome"
 	"coup/internal/results/rundir"
 )
@@ -27,7 +28,7 @@ func Check(dir string, check func(dir string) (outcome.Outcome, error)) (Report,
 		return r, fmt.Errorf("%s: %w", FileReport, err)
 	}
 	if killed := r.Begun; killed != nil && killed.Verdict == "" {
-		killed.Verdict = checker.Inconclusive
+		killed.Verdict = record.Inconclusive
 		r.Cells = append(r.Cells, *killed) // it may have found a failure
 	}
 	for i := range r.Cells {

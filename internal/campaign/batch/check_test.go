@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge/outcome"
 )
 
@@ -39,9 +40,9 @@ func TestACheckAppliesTheRulesOfTheBatch(t *testing.T) {
 	cell := keepingCell(t, `"verdict":"violation","distinct_failures":[{"signature":"listed","verdict":"violation"}]`, 1)
 	cell.Entries = []checker.KnownFailure{{Signature: "listed", Link: "1"}}
 	r, dir := runBatch(t, t.TempDir(), "1", 1e9, cell)
-	require.Equal(t, checker.Pass, r.Verdict)
+	require.Equal(t, record.Pass, r.Verdict)
 	for _, release := range []string{"current", "earlier"} {
-		for signature, want := range map[string]checker.Verdict{"listed": checker.Pass, "other": checker.Violation} {
+		for signature, want := range map[string]record.Verdict{"listed": record.Pass, "other": record.Violation} {
 			checked, err := Check(dir, func(run string) (outcome.Outcome, error) {
 				text, err := os.ReadFile(filepath.Join(run, "verdict.json"))
 				require.NoError(t, err)

@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"slices"
 
-	"coup/checker"
+	"coup/checker/record"
 )
 
-func (r Result) passed() bool { return r.Verdict == checker.Pass }
+func (r Result) passed() bool { return r.Verdict == record.Pass }
 
 // resultsIn returns the cell's results directory, given that of its batch.
 func (r Result) resultsIn(batch string) string {

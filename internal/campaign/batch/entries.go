@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/outcome"
 	"coup/internal/plaintext"
@@ -72,7 +73,7 @@ func (c Cell) withFacts(t outcome.Outcome, e Execution) outcome.Outcome {
 	case outcome.Sweep:
 		t.Parts = slices.Clone(t.Parts)
 		for i, run := range t.Parts {
-			if run.Verdict != checker.Pass {
+			if run.Verdict != record.Pass {
 				t.Parts[i] = withStoredFacts(run)
 			}
 		}

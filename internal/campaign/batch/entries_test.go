@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/internal/campaign/series"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/outcome"
@@ -47,7 +49,7 @@ func TestACellIsExpectedOnlyIfEntriesExplainAllFailures(t *testing.T) {
 	require.Nil(t, listed(p.Cells[0], lost, checker.Failure{Signature: lost.Signature, Cause: "kill"}))
 	require.Nil(t, listed(p.Cells[0]))
 	broken := violation("", lost)
-	broken.Reasons = []checker.Reason{{Verdict: checker.Harness}}
+	broken.Reasons = []record.Reason{{Verdict: record.Harness}}
 	require.Nil(t, broken.WithKnown(p.Cells[0].Entries).Listed)
 
 	// A search merges some causes of a signature, so it has to do the matching itself.
@@ -68,14 +70,14 @@ func TestAListedFailureDoesNotExcuseACellThatTestedLittle(t *testing.T) {
 	for name, c := range map[string]struct {
 		lasted time.Duration
 		ok     int
-		want   checker.Verdict
+		want   record.Verdict
 	}{
-		"long enough":  {3 * time.Minute, 9, checker.Pass},
-		"ended early":  {5 * time.Second, 9, checker.Inconclusive},
-		"never served": {10 * time.Minute, 0, checker.Inconclusive},
+		"long enough":  {3 * time.Minute, 9, record.Pass},
+		"ended early":  {5 * time.Second, 9, record.Inconclusive},
+		"never served": {10 * time.Minute, 0, record.Inconclusive},
 	} {
 		dir := t.TempDir()
-		require.NoError(t, rundir.WriteJSON(filepath.Join(dir, "run.json"), rundir.Info{Timeline: checker.Timeline{End: c.lasted}}))
+		require.NoError(t, rundir.WriteJSON(filepath.Join(dir, "run.json"), rundir.Info{Timeline: record.Timeline{End: c.lasted}}))
 		r := Result{Cell: p.Cells[0], Execution: &Execution{Arguments: []string{"run", "--duration=10m"}}}
 		run := violation(dir, checker.Failure{Signature: "lost write after a crash", Cause: "power loss"})
 		run.Stats.OK = c.ok
@@ -100,7 +102,7 @@ func TestInvalidEntriesOfAProfileAreRefused(t *testing.T) {
 // violation returns the outcome of a run that has served, and then failed.
 func violation(dir string, failures ...checker.Failure) outcome.Outcome {
 	return outcome.OfRun(dir,
-		checker.Report{Verdict: checker.Violation, DistinctFailures: failures, Stats: checker.Stats{OK: 9}})
+		checker.Report{Verdict: record.Violation, DistinctFailures: failures, Stats: stats.Stats{OK: 9}})
 }
 
 func TestAKnownFailureExcusesNothingElse(t *testing.T) {
@@ -114,10 +116,10 @@ func TestAKnownFailureExcusesNothingElse(t *testing.T) {
 		"a search that tested too little": {true, checker.NameCoverage, false},
 		"an unexplained exit in a search": {true, checker.NameProcesses, false},
 	} {
-		run := violation(t.TempDir(), checker.Failure{Verdict: checker.Violation, Known: "1"})
-		run.Reasons = []checker.Reason{{Verdict: checker.Inconclusive, Checker: c.checker}}
+		run := violation(t.TempDir(), checker.Failure{Verdict: record.Violation, Known: "1"})
+		run.Reasons = []record.Reason{{Verdict: record.Inconclusive, Checker: c.checker}}
 		if c.search {
-			run.Verdict = checker.Inconclusive
+			run.Verdict = record.Inconclusive
 		}
 		r := Result{Cell: Cell{Command: []string{"run"}, KeepGoing: c.search}, Execution: &Execution{}}
 		r.setOutcome(run)
@@ -138,11 +140,11 @@ func TestAListedFailureDoesNotExcuseASweepThatTestedLittle(t *testing.T) {
 		"interrupted":        {lasted: time.Minute, injected: 1, interrupted: true},
 	} {
 		dir := t.TempDir()
-		runs := []series.Run{{Verdict: checker.Pass, Took: c.passed},
-			{Verdict: checker.Violation, Dir: dir, OK: 9, Took: c.lasted, DistinctFailures: []checker.Failure{{Known: "1"}}}}
+		runs := []series.Run{{Verdict: record.Pass, Took: c.passed},
+			{Verdict: record.Violation, Dir: dir, OK: 9, Took: c.lasted, DistinctFailures: []checker.Failure{{Known: "1"}}}}
 		require.NoError(t, errors.Join(
 			rundir.WriteJSON(filepath.Join(dir, "run.json"),
-				rundir.Info{Schema: rundir.Schema, Timeline: checker.Timeline{End: c.lasted},
+				rundir.Info{Schema: rundir.Schema, Timeline: record.Timeline{End: c.lasted},
 					Options: []byte(`{"duration_ns":60000000000}`)}),
 			os.WriteFile(filepath.Join(dir, "verdict.json"), fmt.Appendf(nil,
 				`{"schema":1,"verdict":"violation","stats":{"ok":9},"coverage":{"rows":[{"windows":%d}]}}`, c.injected), 0o644)))

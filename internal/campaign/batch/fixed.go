@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/judge/failure"
 	"coup/internal/results/failurerecord"
@@ -33,7 +34,7 @@ func (b Batch) unsearched(r Report, record *failurerecord.Record) (ids []string)
 func (r Report) LacksResult(e *failurerecord.Entry) bool {
 	return slices.ContainsFunc(r.Undone, func(c Cell) bool { return c.couldShow(e) }) ||
 		slices.ContainsFunc(r.Cells, func(c Result) bool {
-			return c.couldShow(e) && (c.Test == nil || c.Verdict == checker.Harness)
+			return c.couldShow(e) && (c.Test == nil || c.Verdict == record.Harness)
 		})
 }
 
@@ -56,7 +57,7 @@ func relaxedSince(recorded, replayed string, f checker.Failure) string {
 func redefined(before, now rundir.Info) string {
 	for _, key := range slices.Sorted(maps.Keys(before.Check.Definitions)) {
 		_, name, _ := strings.Cut(key, ".") // empty for stop, which many faults use
-		used := slices.ContainsFunc(before.Plan, func(p checker.Plan) bool { return strings.Contains(p.Fault, name) })
+		used := slices.ContainsFunc(before.Plan, func(p record.Plan) bool { return strings.Contains(p.Fault, name) })
 		if used && before.Check.Definitions[key] != now.Check.Definitions[key] {
 			return "table " + key
 		}
@@ -80,7 +81,7 @@ func relaxed(before, now rundir.CheckOptions, f checker.Failure) string {
 	case slices.ContainsFunc(before.Operations, func(op history.F) bool { return !slices.Contains(now.Operations, op) }):
 		return "operations in its client"
 	case failure.IsCrash(f):
-	case f.Verdict == checker.Unavailable:
+	case f.Verdict == record.Unavailable:
 		if now.MaxGap > before.MaxGap || now.Failover > before.Failover || now.Restart > before.Restart ||
 			now.Start > before.Start {
 			return "time limits"

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/results/failurerecord"
 	"coup/internal/results/rundir"
@@ -24,7 +25,7 @@ func TestRelaxedRequirementsAreNoFix(t *testing.T) {
 	require.NotEmpty(t, relaxed(withCAS, none, gap))
 	require.Empty(t, relaxed(none, withCAS, gap))
 
-	stale, outage := checker.Failure{Verdict: checker.Violation}, checker.Failure{Verdict: checker.Unavailable}
+	stale, outage := checker.Failure{Verdict: record.Violation}, checker.Failure{Verdict: record.Unavailable}
 	weak, patient := rundir.CheckOptions{Consistency: "eventual"}, rundir.CheckOptions{Failover: time.Hour}
 	require.NotEmpty(t, relaxed(none, weak, stale))
 	require.NotEmpty(t, relaxed(none, patient, outage))
@@ -32,17 +33,17 @@ func TestRelaxedRequirementsAreNoFix(t *testing.T) {
 }
 
 func TestAFixNeedsTheResultsOfTheCells(t *testing.T) {
-	record := &failurerecord.Record{Entries: []*failurerecord.Entry{{ID: "a", Samples: []checker.Failure{gap}}}}
-	passed := Result{Verdict: checker.Pass, Test: &failurerecord.Test{Runs: 1}}
+	rec := &failurerecord.Record{Entries: []*failurerecord.Entry{{ID: "a", Samples: []checker.Failure{gap}}}}
+	passed := Result{Verdict: record.Pass, Test: &failurerecord.Test{Runs: 1}}
 	other := Cell{Subject: failurerecord.Subject{System: failurerecord.System{Name: "other"}}}
-	require.Empty(t, Batch{}.unsearched(Report{Cells: []Result{passed}, Undone: []Cell{other}}, record))
-	require.NotEmpty(t, Batch{}.unsearched(Report{Cells: []Result{passed}, Undone: []Cell{{}}}, record))
-	require.NotEmpty(t, Batch{}.unsearched(Report{Cells: []Result{passed, {Verdict: checker.Harness}}}, record))
+	require.Empty(t, Batch{}.unsearched(Report{Cells: []Result{passed}, Undone: []Cell{other}}, rec))
+	require.NotEmpty(t, Batch{}.unsearched(Report{Cells: []Result{passed}, Undone: []Cell{{}}}, rec))
+	require.NotEmpty(t, Batch{}.unsearched(Report{Cells: []Result{passed, {Verdict: record.Harness}}}, rec))
 }
 
 func TestAChangedFaultIsNoFix(t *testing.T) {
 	run := func(stop, wipe, unused string) rundir.Info {
-		return rundir.Info{Plan: []checker.Plan{{Fault: "wipe"}}, Check: rundir.CheckOptions{
+		return rundir.Info{Plan: []record.Plan{{Fault: "wipe"}}, Check: rundir.CheckOptions{
 			Definitions: map[string]string{"stop": stop, "fault.wipe": wipe, "fault.unused": unused}}}
 	}
 	require.Equal(t, "table stop", redefined(run("a", "a", "a"), run("b", "a", "a")))

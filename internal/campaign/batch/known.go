@@ -24,9 +24,9 @@ import (
 // Known holds a cell's settings other than its command, mainly the failure that it is expected to find.
 type Known struct {
 	// Expect is the verdict that a known problem causes. It is empty if the cell should pass.
-	Expect checker.Verdict `json:"expect,omitempty"`
-	Link   string          `json:"link,omitempty"` // where the problem is documented or published
-	Bug    bool            `json:"bug,omitempty"`  // a published bug, as opposed to a documented limitation
+	Expect record.Verdict `json:"expect,omitempty"`
+	Link   string         `json:"link,omitempty"` // where the problem is documented or published
+	Bug    bool           `json:"bug,omitempty"`  // a published bug, as opposed to a documented limitation
 	// Checkers lists the checkers that detect the problem; empty means any. A finding of another checker is unexpected.
 	Checkers []string `json:"checkers,omitempty"`
 	// ReasonPattern is a regular expression that a reason of each failure must match. Empty matches any reason.
@@ -49,7 +49,7 @@ func readKnown(keys map[string]any) (k Known, err error) {
 		delete(keys, name)
 		return value
 	}
-	k.Expect, k.Link = checker.Verdict(text("expect")), text("link")
+	k.Expect, k.Link = record.Verdict(text("expect")), text("link")
 	k.ReasonPattern = text("says")
 	if _, invalid := regexp.Compile(k.ReasonPattern); invalid != nil {
 		err = fmt.Errorf("says = %q: %w", k.ReasonPattern, invalid)
@@ -95,8 +95,8 @@ func readKnown(keys map[string]any) (k Known, err error) {
 		known := expectation(bug)
 		known.Prepare, known.Lasts, known.Entries = k.Prepare, k.Lasts, k.Entries
 		return known, err
-	case k.Expect != "" && !slices.Contains([]checker.Verdict{checker.Violation, checker.Unavailable}, k.Expect):
-		return k, fmt.Errorf("expect = %q: use %s or %s", k.Expect, checker.Violation, checker.Unavailable)
+	case k.Expect != "" && !slices.Contains([]record.Verdict{record.Violation, record.Unavailable}, k.Expect):
+		return k, fmt.Errorf("expect = %q: use %s or %s", k.Expect, record.Violation, record.Unavailable)
 	case (k.Expect == "") != (k.Link == "") || k.Expect == "" && (k.Checkers != nil || k.ReasonPattern != "" || k.Bug):
 		return k, fmt.Errorf("expect and link must be set together: the expected verdict, and where the failure is documented")
 	}
@@ -131,7 +131,7 @@ func (r Result) known() string {
 		return ""
 	case r.AsExpected():
 		return "known: " + r.Link
-	case r.Verdict == checker.Pass:
+	case r.Verdict == record.Pass:
 		return "known failure, not reproduced: " + r.Link
 	case r.Untested != "":
 		return fmt.Sprintf("not the known failure, because %s: %s", r.Untested, r.Link)
@@ -149,7 +149,7 @@ func (k Known) unexpected(t outcome.Outcome) string {
 		return ""
 	}
 	var described, others []checker.Failure
-	add := func(failures []checker.Failure, reasons []checker.Reason) {
+	add := func(failures []checker.Failure, reasons []record.Reason) {
 		for _, f := range failures {
 			matches := func(i int) bool { return i < len(reasons) && pattern.MatchString(reasons[i].Text) }
 			if slices.ContainsFunc(f.Reasons, matches) || len(f.Proof) > 0 && pattern.MatchString(f.Proof[0]) {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 )
 
 func TestCellsTakeTheirExpectationFromKnownBugs(t *testing.T) {
@@ -15,7 +15,7 @@ func TestCellsTakeTheirExpectationFromKnownBugs(t *testing.T) {
 	require.NoError(t, err)
 	first := p.Cells[0]
 	require.Equal(t, []string{"run"}, first.Command)
-	require.Equal(t, checker.Violation, first.Expect)
+	require.Equal(t, record.Violation, first.Expect)
 	require.Equal(t, "segmentation fault", first.ReasonPattern)
 	require.Equal(t, 2*time.Minute, first.Lasts)
 

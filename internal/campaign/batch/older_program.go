@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign"
 	"coup/internal/campaign/replay"
 	"coup/internal/campaign/search"
@@ -33,17 +34,17 @@ func forOlderProgram(child process.Child) process.Child {
 func replayWithOlderProgram(stopCtx, killCtx context.Context, child process.Child, t *replayOutput) campaign.Ending {
 	child = forOlderProgram(child)
 	child.Arguments = append(child.Arguments, "--git-bisect")
-	return campaign.Run(stopCtx, killCtx, child, func(r process.Result) (checker.Verdict, error) {
+	return campaign.Run(stopCtx, killCtx, child, func(r process.Result) (record.Verdict, error) {
 		_, err := t.reader("replay")(r)
-		t.Gone = r.ExitCode == replay.GitGood && t.Verdict == checker.Pass
+		t.Gone = r.ExitCode == replay.GitGood && t.Verdict == record.Pass
 		return "", err
 	})
 }
 
 // implyForOlderProgram returns the outcome that a search would have if its program knew search.ImpliedVariable.
 func (c Cell) implyForOlderProgram(t outcome.Outcome) outcome.Outcome {
-	inCluster := func(r checker.Reason) bool { return r.Checker != checker.NameCoverage || r.In != "" }
-	if c.Program == "" || !c.KeepGoing || t.Verdict != checker.Inconclusive || slices.ContainsFunc(t.Reasons, inCluster) {
+	inCluster := func(r record.Reason) bool { return r.Checker != checker.NameCoverage || r.In != "" }
+	if c.Program == "" || !c.KeepGoing || t.Verdict != record.Inconclusive || slices.ContainsFunc(t.Reasons, inCluster) {
 		return t
 	}
 	result, err := search.Imply(t.Dir)

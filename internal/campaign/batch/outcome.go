@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/judge/outcome"
 	"coup/internal/results/report"
@@ -30,13 +31,13 @@ func (r Report) Outcome() outcome.Outcome {
 		part.Parts = c.parts
 		parts = append(parts, part)
 		for _, f := range c.Test.Unlisted() {
-			if !c.AsExpected() && checker.Compare(c.Verdict, f.Verdict) <= 0 {
+			if !c.AsExpected() && record.Compare(c.Verdict, f.Verdict) <= 0 {
 				reported[[2]string{f.Signature, string(f.Verdict)}] = true
 			}
 		}
 	}
 	for _, c := range r.Undone {
-		part := outcome.Of(c.Name, checker.Inconclusive, cmp.Or(c.Missing, "It was not run."))
+		part := outcome.Of(c.Name, record.Inconclusive, cmp.Or(c.Missing, "It was not run."))
 		part.Class = class(c)
 		parts = append(parts, part)
 	}
@@ -52,7 +53,7 @@ func (r Report) Outcome() outcome.Outcome {
 		}
 	}
 	for _, reason := range r.Unresolved {
-		part := outcome.OfReasons(format.Shorten(reason.Text, longestCaseName), []checker.Reason{reason})
+		part := outcome.OfReasons(format.Shorten(reason.Text, longestCaseName), []record.Reason{reason})
 		part.Class = classReplay
 		parts = append(parts, part)
 	}
@@ -77,7 +78,7 @@ func checkedIn(verdict checker.Report) (summaries []string) {
 	for _, c := range verdict.Checkers {
 		ofHistory := c.Name == checker.NameLinearizability || c.Name == checker.NameObjects ||
 			c.Name == checker.NameConsistency
-		if ofHistory && c.Verdict == checker.Pass && !c.Skipped {
+		if ofHistory && c.Verdict == record.Pass && !c.Skipped {
 			summaries = append(summaries, c.Summary)
 		}
 	}

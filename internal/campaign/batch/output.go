@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign"
 	"coup/internal/campaign/series"
 	"coup/internal/campaign/soak"
@@ -22,7 +23,7 @@ func withOutput(arguments []string, results string) []string {
 
 // readOutcome returns the reader for the output of a command with --json.
 func readOutcome(command string, into *outcome.Outcome) campaign.Reader {
-	return func(child process.Result) (checker.Verdict, error) {
+	return func(child process.Result) (record.Verdict, error) {
 		var output json.RawMessage
 		verdict, err := campaign.JSON(&output)(child)
 		if err == nil {
@@ -57,12 +58,12 @@ func decodeOutcome(command string, output []byte) (outcome.Outcome, error) {
 // decodeSimulation decodes a sweep in the simulator, which only counts its runs.
 func decodeSimulation(output []byte) (outcome.Outcome, error) {
 	var swept struct {
-		Verdict          checker.Verdict
+		Verdict          record.Verdict
 		Reasons          []string
 		Runs, Operations int
 		Failures         []struct {
 			Seed        uint64
-			Verdict     checker.Verdict
+			Verdict     record.Verdict
 			Check, Text string
 		}
 	}
@@ -71,13 +72,13 @@ func decodeSimulation(output []byte) (outcome.Outcome, error) {
 	whole.Kind = outcome.Simulation
 	whole.Stats.Invoked = swept.Operations
 	for _, f := range swept.Failures {
-		reason := checker.Reason{Verdict: f.Verdict, Checker: f.Check, Text: f.Text}
-		seed := outcome.OfReasons(fmt.Sprint("seed ", f.Seed), []checker.Reason{reason})
+		reason := record.Reason{Verdict: f.Verdict, Checker: f.Check, Text: f.Text}
+		seed := outcome.OfReasons(fmt.Sprint("seed ", f.Seed), []record.Reason{reason})
 		seed.Seed = f.Seed
 		whole.Parts = append(whole.Parts, seed)
 	}
 	// The most severe failure goes first, because that one is minimized.
-	slices.SortStableFunc(whole.Parts, func(a, b outcome.Outcome) int { return checker.Compare(a.Verdict, b.Verdict) })
+	slices.SortStableFunc(whole.Parts, func(a, b outcome.Outcome) int { return record.Compare(a.Verdict, b.Verdict) })
 	return whole, err
 }
 
@@ -103,7 +104,7 @@ type replayOutput struct {
 }
 
 func (o *replayOutput) reader(command string) campaign.Reader {
-	return func(child process.Result) (checker.Verdict, error) {
+	return func(child process.Result) (record.Verdict, error) {
 		verdict, err := readOutcome(command, &o.Outcome)(child)
 		return verdict, cmp.Or(err, child.Decode(o))
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/results/failurerecord"
 	"coup/internal/results/overview"
@@ -59,7 +60,7 @@ func (r Report) news() (tables []report.Table) {
 		documented: {Name: "Documented by the maintainers", Rows: [][]string{{"cell", "finding", "reference"}}},
 	}
 	for _, c := range r.Cells {
-		if c.Verdict != checker.Violation && c.Verdict != checker.Unavailable {
+		if c.Verdict != record.Violation && c.Verdict != record.Unavailable {
 			continue
 		}
 		kind, row := fresh, []string{c.Name, strings.Join(c.Reasons[:min(1, len(c.Reasons))], "")}
@@ -79,7 +80,7 @@ func (r Report) news() (tables []report.Table) {
 func (r Report) Line() string {
 	passed, known := 0, 0
 	for _, cell := range r.Outcome().Parts[:len(r.Cells)] {
-		if cell.Counted() == checker.Pass {
+		if cell.Counted() == record.Pass {
 			passed++
 		}
 		if cell.Accepted {
@@ -126,7 +127,7 @@ func (r Report) Write(dir string) error {
 	}
 	options, err := json.Marshal(map[string]any{"faults": []string{"by cell"}, "system": Systems(r.all())})
 	page := report.Series{
-		Info: rundir.Info{Name: "batch " + r.Profile, Started: r.Began, Timeline: checker.Timeline{End: r.Took},
+		Info: rundir.Info{Name: "batch " + r.Profile, Started: r.Began, Timeline: record.Timeline{End: r.Took},
 			Options: options, Versions: map[string]string{"coup": version.Self()}},
 		Verdict: r.Verdict, Line: r.Line() + ".", Answers: r.Answers(dir),
 		Tables: append(r.news(), report.Table{Name: "All cells", Rows: r.Rows(), Pages: pages}),
@@ -151,7 +152,7 @@ func (r Report) Write(dir string) error {
 	}
 	for _, c := range r.Cells {
 		page.Ops += c.Ops
-		if own := c.page(dir); own != "" && c.Verdict == checker.Pass && c.Checked == nil {
+		if own := c.page(dir); own != "" && c.Verdict == record.Pass && c.Checked == nil {
 			page.Files = append(page.Files, own)
 		}
 	}
@@ -162,13 +163,13 @@ func (r Report) Write(dir string) error {
 		found := report.Finding{Name: c.Name, Verdict: c.Verdict, Reasons: c.Reasons[:min(len(c.Reasons), mostReasons)],
 			Minimized: c.Minimized, Page: c.page(dir)}
 		found.Ways = append(found.Ways, report.Way{To: "To reproduce", Command: c.Again()})
-		found.InTop = r.inOverview(c.Test) && (c.Verdict == checker.Violation || c.Verdict == checker.Unavailable)
+		found.InTop = r.inOverview(c.Test) && (c.Verdict == record.Violation || c.Verdict == record.Unavailable)
 		page.Findings = append(page.Findings, found)
 	}
 	for _, c := range page.Cases {
-		if c.Class == classReplay && c.Verdict != checker.Pass {
+		if c.Class == classReplay && c.Verdict != record.Pass {
 			page.Findings = append(page.Findings, report.Finding{Name: "replay", Verdict: c.Verdict, Reasons: c.Reasons,
-				InTop: r.Overview != nil && r.Warnings == nil && c.Verdict != checker.Inconclusive})
+				InTop: r.Overview != nil && r.Warnings == nil && c.Verdict != record.Inconclusive})
 		}
 	}
 	return errors.Join(err, rundir.WriteJSON(filepath.Join(dir, FileReport), r), page.Write(dir))
@@ -196,7 +197,7 @@ const mostReasons = 10
 
 // Broken returns the cells that neither passed nor failed as expected, ordered by severity and then by execution.
 func (r Report) Broken() (cells []Result) {
-	for _, v := range []checker.Verdict{checker.Violation, checker.Harness, checker.Unavailable, checker.Inconclusive} {
+	for _, v := range []record.Verdict{record.Violation, record.Harness, record.Unavailable, record.Inconclusive} {
 		for _, c := range r.Cells {
 			if c.Verdict == v && !c.AsExpected() {
 				cells = append(cells, c)

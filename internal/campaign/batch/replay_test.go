@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/results/failurerecord"
 	"coup/internal/results/rundir"
 )
@@ -24,7 +25,7 @@ type project struct {
 }
 
 var gap = checker.Failure{Title: "n1 <b>crashed</b>", Signature: "crash: the index has a gap", Cause: "no fault",
-	Verdict: checker.Violation, At: time.Second}
+	Verdict: record.Violation, At: time.Second}
 
 // newProject returns a project after a night in which gap has shown.
 func newProject(t *testing.T) *project {
@@ -36,15 +37,15 @@ cd "${0%/*}"; echo "$*" >> calls; cat "$1.json" || exit 255; read code < "$1.cod
 		Subject: failurerecord.Subject{System: failurerecord.System{Name: "store"}, Program: program}}
 	p.respond("run", "old", false, gap)
 	p.respond("replay", "old", false, gap)
-	require.Equal(t, 1, strings.Count(p.night(checker.Violation, failurerecord.New), "bisect "))
+	require.Equal(t, 1, strings.Count(p.night(record.Violation, failurerecord.New), "bisect "))
 	return p
 }
 
 // respond sets the result of a command, and returns the directory of its run.
 func (p *project) respond(command, build string, gone bool, failures ...checker.Failure) string {
-	checked := checker.Report{Verdict: checker.Pass, DistinctFailures: failures}
+	checked := checker.Report{Verdict: record.Pass, DistinctFailures: failures}
 	if failures != nil {
-		checked.Verdict = checker.Violation
+		checked.Verdict = record.Violation
 	}
 	run, err := rundir.Create(p.t.TempDir(), rundir.Info{Name: command, Build: build})
 	require.NoError(p.t, err)
@@ -57,7 +58,7 @@ func (p *project) respond(command, build string, gone bool, failures ...checker.
 }
 
 // night runs a batch, and returns the commands that it has started.
-func (p *project) night(verdict checker.Verdict, states ...failurerecord.State) string {
+func (p *project) night(verdict record.Verdict, states ...failurerecord.State) string {
 	p.t.Helper()
 	b := Batch{Profile: Profile{Budget: time.Hour, Cells: []Cell{p.cell, p.cell}}, Dir: p.t.TempDir(),
 		Results: filepath.Join(p.dir, "results"), OnResult: func(Result) {}}
@@ -77,7 +78,7 @@ func (p *project) night(verdict checker.Verdict, states ...failurerecord.State) 
 	}
 	junit := read(b.Dir, "junit.xml")
 	require.Equal(p.t, 2, strings.Count(junit, `classname="coup.batch .cell.store"`))
-	require.Equal(p.t, verdict != checker.Pass, strings.Contains(junit, "<failure") || strings.Contains(junit, "<error"))
+	require.Equal(p.t, verdict != record.Pass, strings.Contains(junit, "<failure") || strings.Contains(junit, "<error"))
 	for _, page := range []string{read(b.Dir, "summary.md"), read(b.Dir, "report.html")} {
 		require.Contains(p.t, page, "&lt;b&gt;crashed")
 		require.NotContains(p.t, page, "<b>crashed")
@@ -88,51 +89,51 @@ func (p *project) night(verdict checker.Verdict, states ...failurerecord.State) 
 func TestAFailureIsReplayedUntilItIsFixed(t *testing.T) {
 	p := newProject(t)
 	p.respond("run", "new", false)
-	calls := p.night(checker.Violation, failurerecord.Open)
+	calls := p.night(record.Violation, failurerecord.Open)
 	require.Equal(t, 1, strings.Count(calls, "--current-build"), "one replay, and no minimization")
 
 	p.cell.Command = []string{"run", "--rate=9", "--system=store@2"}
 	p.cell.Entries = []checker.KnownFailure{{Signature: gap.Signature, Link: "1"}}
 	p.cell.Prepare = []string{p.cell.Program, "run"}
-	require.Regexp(t, "^run\nreplay .*--system=store@2 .*--known=", p.night(checker.Pass, failurerecord.Known))
+	require.Regexp(t, "^run\nreplay .*--system=store@2 .*--known=", p.night(record.Pass, failurerecord.Known))
 
 	p.respond("replay", "new", false)
-	p.night(checker.Pass, failurerecord.Known) // it was not faithful
+	p.night(record.Pass, failurerecord.Known) // it was not faithful
 	p.respond("replay", "new", true)
-	p.night(checker.Pass, failurerecord.Fixed)
-	require.NotContains(t, p.night(checker.Pass, failurerecord.Fixed), "replay ")
+	p.night(record.Pass, failurerecord.Fixed)
+	require.NotContains(t, p.night(record.Pass, failurerecord.Fixed), "replay ")
 
 	p.cell.Entries, p.cell.Prepare = nil, nil
 	p.respond("run", "newer", false, gap)
-	p.night(checker.Violation, failurerecord.Back)
+	p.night(record.Violation, failurerecord.Back)
 }
 
 func TestAReplayFailsABatchOnlyWithAnUnlistedFailure(t *testing.T) {
 	p := newProject(t)
 	p.respond("run", "new", false)
 	require.NoError(t, os.Remove(filepath.Join(p.dir, "replay.json")))
-	p.night(checker.Inconclusive, failurerecord.Open)
+	p.night(record.Inconclusive, failurerecord.Open)
 
 	other := gap
 	other.Signature = "crash: the log has a gap"
 	p.respond("replay", "new", false, other)
 	p.cell.Entries = []checker.KnownFailure{{Signature: gap.Signature, Link: "1"}}
-	p.night(checker.Violation, failurerecord.New, failurerecord.Known)
+	p.night(record.Violation, failurerecord.New, failurerecord.Known)
 
 	p.cell.Subject.Settings = []string{"--isolation=read-committed"}
-	require.NotContains(t, p.night(checker.Inconclusive, failurerecord.Open, failurerecord.Known), "replay ")
+	require.NotContains(t, p.night(record.Inconclusive, failurerecord.Open, failurerecord.Known), "replay ")
 }
 
 func TestAnOpenFailureKeepsABatchFromPassingUntilItsReplayPassesOnANewBuild(t *testing.T) {
 	p := newProject(t)
 	p.respond("run", "old", false)
 	p.respond("replay", "old", true)
-	p.night(checker.Inconclusive, failurerecord.Open)
+	p.night(record.Inconclusive, failurerecord.Open)
 	p.respond("run", "new", false)
 	p.respond("replay", "new", false) // it lacked a condition
-	p.night(checker.Inconclusive, failurerecord.Open)
+	p.night(record.Inconclusive, failurerecord.Open)
 	p.respond("replay", "new", true)
-	p.night(checker.Pass, failurerecord.Fixed)
+	p.night(record.Pass, failurerecord.Fixed)
 }
 
 func TestTheWaiversOfAnUnresolvedFailureWork(t *testing.T) {
@@ -140,9 +141,9 @@ func TestTheWaiversOfAnUnresolvedFailureWork(t *testing.T) {
 	p.respond("run", "old", false)
 	p.respond("replay", "old", false)
 	p.cell.Entries = []checker.KnownFailure{{Signature: gap.Signature, Link: "1"}}
-	p.night(checker.Pass, failurerecord.Known)
+	p.night(record.Pass, failurerecord.Known)
 	p.cell.Entries = nil
-	p.night(checker.Inconclusive, failurerecord.Open)
+	p.night(record.Inconclusive, failurerecord.Open)
 
 	b := Batch{Profile: Profile{Cells: []Cell{p.cell}}, Results: filepath.Join(p.dir, "results")}
 	reasons := b.unresolved(time.Now())
@@ -150,7 +151,7 @@ func TestTheWaiversOfAnUnresolvedFailureWork(t *testing.T) {
 	_, dir, found := strings.Cut(strings.TrimSuffix(reasons[0].Waiver, "`"), "rm -r ")
 	require.True(t, found, reasons[0].Waiver)
 	require.NoError(t, os.RemoveAll(dir))
-	p.night(checker.Pass, failurerecord.Open)
+	p.night(record.Pass, failurerecord.Open)
 }
 
 func TestReplaysRotateWithinAQuarterOfTheBudget(t *testing.T) {
@@ -169,7 +170,7 @@ func TestReplaysRotateWithinAQuarterOfTheBudget(t *testing.T) {
 	p.respond("run", "old", false)
 	p.respond("replay", "old", true)
 	for _, turn := range []string{"--failure=1", "--failure=2", "--failure=1"} {
-		calls := p.night(checker.Inconclusive, failurerecord.Open, failurerecord.Open)
+		calls := p.night(record.Inconclusive, failurerecord.Open, failurerecord.Open)
 		require.Equal(t, 1, strings.Count(calls, "--failure"))
 		require.Contains(t, calls, turn)
 	}
@@ -180,7 +181,7 @@ func TestOnlyItsRunAppliesTheEntriesOfASystem(t *testing.T) {
 	p := newProject(t)
 	p.respond("run", "new", false)
 	p.cell.SystemEntries = []checker.KnownFailure{{Signature: gap.Signature, Link: "1"}}
-	p.night(checker.Violation, failurerecord.Open)
+	p.night(record.Violation, failurerecord.Open)
 }
 
 func TestAKilledCellKeepsItsUnlistedFailure(t *testing.T) {
@@ -259,7 +260,7 @@ func TestAnOlderProgramReplaysItsFailures(t *testing.T) {
 	const refuse = `case "$*" in *--current-build*) echo "unknown flag: --current-build" >&2; exit 254; esac; cd `
 	require.NoError(t, os.WriteFile(p.cell.Program, bytes.Replace(script, []byte("cd "), []byte(refuse), 1), 0o755))
 	p.respond("run", "new", false)
-	require.Contains(t, p.night(checker.Violation, failurerecord.Open), "--git-bisect")
+	require.Contains(t, p.night(record.Violation, failurerecord.Open), "--git-bisect")
 	p.respond("replay", "new", false)
-	p.night(checker.Pass, failurerecord.Fixed)
+	p.night(record.Pass, failurerecord.Fixed)
 }

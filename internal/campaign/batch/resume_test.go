@@ -6,15 +6,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 )
 
 // Catches a failure that is dropped because an identical cell was running, and an interrupted cell whose time is taken
 // from the remaining cells.
 func TestResumeRepeatsOnlyTheInterruptedCell(t *testing.T) {
 	cell := Cell{Name: "twice", Command: []string{"run"}}
-	failed := Result{Cell: cell, Verdict: checker.Violation, Took: time.Minute}
-	stopped := Result{Cell: cell, Verdict: checker.Inconclusive, Took: time.Second}
+	failed := Result{Cell: cell, Verdict: record.Violation, Took: time.Minute}
+	stopped := Result{Cell: cell, Verdict: record.Inconclusive, Took: time.Second}
 	for name, before := range map[string]Report{
 		"killed":      {Cells: []Result{failed}, Begun: &Result{Cell: cell}, Took: failed.Took},
 		"interrupted": {Cells: []Result{failed, stopped}, Begun: &stopped, Took: failed.Took + stopped.Took},

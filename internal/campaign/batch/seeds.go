@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge/outcome"
 	"coup/internal/results/archive"
 	"coup/internal/results/rundir"
@@ -21,8 +21,8 @@ func failed(cell Cell, arguments []string, t outcome.Outcome) (cells []Cell) {
 		name := fmt.Sprintf("%s, seed %d again", cell.Name, seed)
 		cells = append(cells, Cell{Name: name, Command: command, Program: cell.Program, Again: true})
 	}
-	bad := func(v checker.Verdict) bool { return v == checker.Violation || v == checker.Unavailable }
-	if t.Verdict == checker.Pass {
+	bad := func(v record.Verdict) bool { return v == record.Violation || v == record.Unavailable }
+	if t.Verdict == record.Pass {
 		return nil
 	}
 	for _, seed := range t.Parts {

@@ -7,25 +7,26 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/judge/outcome"
 	"coup/internal/results/failurerecord"
 )
 
 // unresolved returns Report.Unresolved for the round that began at a time.
-func (b Batch) unresolved(round time.Time) (reasons []checker.Reason) {
+func (b Batch) unresolved(round time.Time) (reasons []record.Reason) {
 	if b.Results == "" {
 		return nil
 	}
-	record, _ := failurerecord.Load(b.Results) // update reports errors
-	for _, e := range record.Entries {
+	rec, _ := failurerecord.Load(b.Results) // update reports errors
+	for _, e := range rec.Entries {
 		showed := !e.Last.At.Before(round) // then it counts by itself
 		if e.Fixed != nil || e.Imported() || showed || !b.answersFor(e) {
 			continue
 		}
 		if why := whyUnresolved(e.Reproducer); why != "" {
-			reasons = append(reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameRun,
-				Waiver: waiverOf(e.Failure(), record.Evidence(e)),
+			reasons = append(reasons, record.Reason{Verdict: record.Inconclusive, Checker: checker.NameRun,
+				Waiver: waiverOf(e.Failure(), rec.Evidence(e)),
 				Text: fmt.Sprintf("The open failure %q of %s did not show, but %s.", e.Failure().Signature, e.System.Name,
 					why)})
 		}
@@ -33,8 +34,8 @@ func (b Batch) unresolved(round time.Time) (reasons []checker.Reason) {
 	return reasons
 }
 
-// answersFor reports whether the batch must account for a failure: one that is not listed, and that it should replay. So
-// it must for one that a cell has found under settings which the profile has lost since.
+// answersFor reports whether the batch must account for a failure: one that is not listed, and that it should replay.
+// So it must for one that a cell has found under settings which the profile has lost since.
 func (b Batch) answersFor(e *failurerecord.Entry) bool {
 	own, fits := b.cellFor(e)
 	if fits {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/process"
 	"coup/internal/results/failurerecord"
 	"coup/internal/results/rundir"
@@ -53,7 +54,7 @@ func (w *watcher) poll() {
 			continue
 		}
 		verdict, _ := rundir.LoadVerdict(dir) // it may not have been checked yet
-		if verdict.Verdict != checker.Pass && len(verdict.DistinctFailures) == 0 {
+		if verdict.Verdict != record.Pass && len(verdict.DistinctFailures) == 0 {
 			continue
 		}
 		w.seen = append(w.seen, dir)

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster/crashpoint"
 	"coup/internal/campaign/replay"
 	"coup/internal/run/runner"
@@ -248,7 +249,7 @@ func TestNothingIsFound(t *testing.T) {
 
 func TestADifferentFailureDoesNotCount(t *testing.T) {
 	recorded := checker.Failure{Signature: "crash: a"}
-	run := checker.Report{Verdict: checker.Violation,
+	run := checker.Report{Verdict: record.Violation,
 		DistinctFailures: []checker.Failure{{Signature: "crash: b", Title: "B"}}}
 	var s Search
 	s.UseSimulation(nil, recorded, func(context.Context, []nemesis.Planned) (runner.Conclusion, error) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign"
 	"coup/internal/campaign/replay"
 	"coup/internal/judge/recurrence"
@@ -82,8 +83,8 @@ func (p Processes) player(ctx context.Context, scratch string) replay.Player {
 			checker.Report
 		}
 		if ended := campaign.Run(ctx, hurry, child, campaign.JSON(&output)); ended.Problem != nil {
-			reasons := []checker.Reason{{Verdict: checker.Harness, Text: ended.Problem.Text}}
-			return runner.Conclusion{Report: checker.Report{Verdict: checker.Harness, Reasons: reasons}}, nil
+			reasons := []record.Reason{{Verdict: record.Harness, Text: ended.Problem.Text}}
+			return runner.Conclusion{Report: checker.Report{Verdict: record.Harness, Reasons: reasons}}, nil
 		}
 		return runner.Conclusion{Report: output.Report, Dir: output.Run}, nil
 	}
@@ -101,8 +102,8 @@ func outcomeOf(result replay.Result) Outcome {
 		o.Problem = result.String()
 	}
 	run := result.Report
-	i := slices.IndexFunc(run.Reasons, func(r checker.Reason) bool { return r.Verdict == checker.Harness })
-	if run.Verdict == checker.Harness && i >= 0 {
+	i := slices.IndexFunc(run.Reasons, func(r record.Reason) bool { return r.Verdict == record.Harness })
+	if run.Verdict == record.Harness && i >= 0 {
 		o.Problem = run.Reasons[i].Text
 	}
 	return o
@@ -110,7 +111,7 @@ func outcomeOf(result replay.Result) Outcome {
 
 // timeToFailure returns the time from the first fault of a run to its failure, and how many rounds of the given number
 // of faults had begun.
-func timeToFailure(f checker.Failure, t checker.Timeline, events []nemesis.Event, faults int) (time.Duration, int) {
+func timeToFailure(f checker.Failure, t record.Timeline, events []nemesis.Event, faults int) (time.Duration, int) {
 	at, first, injected := f.At, t.Load, 0
 	if at == 0 {
 		at = t.End

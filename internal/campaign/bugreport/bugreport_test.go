@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/model"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/campaign/replay"
 	"coup/internal/results/report"
@@ -162,12 +164,12 @@ def show(data, *flags):
 
 func TestTheExpectedBehaviorIsTheDeclaredGuarantee(t *testing.T) {
 	r := crashed(t)
-	r.failure = checker.Failure{Verdict: checker.Violation, Checker: checker.NameObjects}
+	r.failure = checker.Failure{Verdict: record.Violation, Checker: checker.NameObjects}
 	r.run.Options.Workload, r.run.Info.Check.Model = "queue", "queue"
 	require.Contains(t, r.expected(), "first in, first out")
-	r.run.Info.Check.Queue.Ordering = checker.Unordered
+	r.run.Info.Check.Queue.Ordering = model.Unordered
 	require.NotContains(t, r.expected(), "first in, first out")
-	require.Contains(t, r.expected(), checker.ExactlyOnce)
+	require.Contains(t, r.expected(), model.ExactlyOnce)
 }
 
 // wrappedStore runs its program through a shell, from an argument, a variable and a file.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/model"
 	"coup/checker/record"
 	"coup/checker/txn"
 	"coup/internal/format"
@@ -188,9 +189,9 @@ func isCrash(f checker.Failure) bool { return failure.IsCrash(f) }
 
 // workload describes the operations of the run, and the guarantee that the system declared for them.
 func (r *Report) workload() string {
-	if q := r.run.Info.Check.Queue; q != (checker.QueueGuarantee{}) && r.run.Info.Check.Model == "queue" {
+	if q := r.run.Info.Check.Queue; q != (model.QueueGuarantee{}) && r.run.Info.Check.Model == "queue" {
 		return fmt.Sprintf("enqueue and dequeue elements, with the delivery guarantee %s and the ordering %s",
-			cmp.Or(q.Delivery, checker.ExactlyOnce), cmp.Or(q.Ordering, checker.FIFO))
+			cmp.Or(q.Delivery, model.ExactlyOnce), cmp.Or(q.Ordering, model.FIFO))
 	}
 	if w, err := workload.Find(r.run.Options.Workload); err == nil {
 		return w.Summary()
@@ -204,7 +205,7 @@ func (r *Report) expected() string {
 	switch {
 	case isCrash(f):
 		return "No node exits by itself, and a node that was stopped starts again with its own data."
-	case f.Verdict == checker.Unavailable:
+	case f.Verdict == record.Unavailable:
 		return "Once a majority of the nodes is running and connected, the cluster serves requests and all nodes catch up."
 	case f.Checker == checker.NameCrashPoints:
 		return "After a crash and a restart, the data holds every change that was acknowledged before the crash."

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/replay"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/recurrence"
@@ -89,7 +90,7 @@ func lengthFor(failed []runner.Conclusion, planned time.Duration) (length time.D
 }
 
 // timelineOf returns the timeline of a run, which is zero if it has no record.
-func timelineOf(c runner.Conclusion) checker.Timeline {
+func timelineOf(c runner.Conclusion) record.Timeline {
 	info, _ := rundir.LoadInfo(c.Dir)
 	return info.Timeline
 }
@@ -110,7 +111,7 @@ func try(failed runner.Conclusion, script replay.Script, play replay.Player) (an
 	for i, f := range failed.Report.DistinctFailures {
 		recording := replay.Recording{Info: rundir.Info{Timeline: timelineOf(failed)}, Failure: f}
 		result, err := recording.Try(replay.Trial{Change: recurrence.NoFaults, Script: script}, play)
-		if err != nil || result.Report.Verdict == checker.Harness {
+		if err != nil || result.Report.Verdict == record.Harness {
 			return answers, false
 		}
 		if i == 0 {

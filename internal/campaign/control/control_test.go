@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/systems"
@@ -16,13 +18,13 @@ import (
 func TestOnlyAControlWithAResultCounts(t *testing.T) {
 	for name, c := range map[string]struct {
 		known   string
-		verdict checker.Verdict
+		verdict record.Verdict
 		runs    int
 		counts  bool
 	}{
-		"pass":  {"", checker.Pass, 1, true},
-		"error": {"", checker.Harness, 1, false},
-		"known": {"link", checker.Pass, 0, false},
+		"pass":  {"", record.Pass, 1, true},
+		"error": {"", record.Harness, 1, false},
+		"known": {"link", record.Pass, 0, false},
 	} {
 		s := runner.Setup{Options: runner.Defaults(), System: &systems.Server{}, Observer: runner.Silent{}}
 		s.Options.Results, s.Options.Adaptive, s.Options.Faults = t.TempDir(), true, []string{"kill-all"}
@@ -36,7 +38,7 @@ func TestOnlyAControlWithAResultCounts(t *testing.T) {
 			require.Empty(t, s.Options.Faults)
 			require.Equal(t, 8*time.Second, s.Options.Duration)
 			return runner.Conclusion{Dir: runOf(t, s.Options.Duration),
-				Report: checker.Report{Verdict: c.verdict, Stats: checker.Stats{OK: 9}}}, nil
+				Report: checker.Report{Verdict: c.verdict, Stats: stats.Stats{OK: 9}}}, nil
 		}))
 		require.Equal(t, c.runs, runs, name)
 		require.Equal(t, c.counts, failed.Report.DistinctFailures[0].Controlled, name)
@@ -48,7 +50,7 @@ func TestOnlyAControlWithAResultCounts(t *testing.T) {
 // runOf returns the directory of a run whose workload began after a second.
 func runOf(t *testing.T, length time.Duration) string {
 	run, err := rundir.Create(t.TempDir(), rundir.Info{Name: "run", Options: []byte(`{}`),
-		Timeline: checker.Timeline{Load: time.Second, End: time.Second + length}})
+		Timeline: record.Timeline{Load: time.Second, End: time.Second + length}})
 	require.NoError(t, err)
 	require.NoError(t, run.Close())
 	return run.Dir()
@@ -70,7 +72,7 @@ func TestAControlCountsOnlyIfItLastsUntilTheFailureIsDue(t *testing.T) {
 		planned := Plan(t.Context(), s, failed)
 		require.NoError(t, planned.Run(t.Context(), func(s runner.Setup) (runner.Conclusion, error) {
 			return runner.Conclusion{Dir: runOf(t, min(s.Options.Duration, c.endsBy)),
-				Report: checker.Report{Verdict: checker.Pass, Stats: checker.Stats{OK: 9}}}, nil
+				Report: checker.Report{Verdict: record.Pass, Stats: stats.Stats{OK: 9}}}, nil
 		}))
 		require.Equal(t, c.counts, found[0].Controlled, name)
 	}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
@@ -102,16 +102,16 @@ func TestStagingPathsHaveOneLength(t *testing.T) {
 func TestChildExitStatuses(t *testing.T) {
 	for name, c := range map[string]struct {
 		script, inexact string
-		verdict         checker.Verdict
+		verdict         record.Verdict
 		text            string // of the first reason, or of the error if there is no verdict
 	}{
-		"outcome":     {script: `echo '{"Seed":7,"Verdict":"pass"}' > "$OUTCOME"; exit 1`, verdict: checker.Pass},
-		"fatal error": {"begin; echo 'fatal error: concurrent map writes'; exit 2", "", checker.Violation, "concurrent map"},
-		"node panic":  {"begin; echo 'panic: lost it'; exit 2", "unknown Go", checker.Violation, "lost it"},
-		"other panic": {"begin; echo 'panic: lost it'; exit 2", "", checker.Harness, "belongs to no node"},
-		"disk fault": {"begin; echo 'panic: sync: input/output error'; exit 2", "unknown Go", checker.Harness,
+		"outcome":     {script: `echo '{"Seed":7,"Verdict":"pass"}' > "$OUTCOME"; exit 1`, verdict: record.Pass},
+		"fatal error": {"begin; echo 'fatal error: concurrent map writes'; exit 2", "", record.Violation, "concurrent map"},
+		"node panic":  {"begin; echo 'panic: lost it'; exit 2", "unknown Go", record.Violation, "lost it"},
+		"other panic": {"begin; echo 'panic: lost it'; exit 2", "", record.Harness, "belongs to no node"},
+		"disk fault": {"begin; echo 'panic: sync: input/output error'; exit 2", "unknown Go", record.Harness,
 			"Host.Fail"},
-		"os.Exit":        {"begin; exit 1", "", checker.Harness, "os.Exit"},
+		"os.Exit":        {"begin; exit 1", "", record.Harness, "os.Exit"},
 		"no Simulate":    {script: "exit 0", text: "no test that matches TestIt calls couptest.Simulate"},
 		"before the run": {script: "echo 'panic: no fixture'; exit 2", text: "no fixture"},
 	} {
@@ -173,7 +173,7 @@ echo '{"Seed":7,"Verdict":"pass"}' > "$OUTCOME"`)
 	done, difference, err := recording.Replay(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, difference)
-	require.Equal(t, checker.Violation, done.Verdict)
+	require.Equal(t, record.Violation, done.Verdict)
 
 	require.NoError(t, os.Unsetenv("COUP_TEST_BUG"))
 	_, difference, err = recording.Replay(t.Context())
@@ -191,7 +191,7 @@ echo '{"Seed":7,"Verdict":"violation","Reasons":[{"verdict":"violation","checker
 	options, err := json.Marshal(map[string]any{"schedule": schedule})
 	require.NoError(t, err)
 	info := rundir.Info{Name: "old", Seed: 7, Options: options, Program: rundir.ProgramAt(test.Program),
-		Findings: []checker.Reason{{Verdict: checker.Violation, Checker: "run", Text: "bug"}}}
+		Findings: []record.Reason{{Verdict: record.Violation, Checker: "run", Text: "bug"}}}
 	run, err := rundir.Create(t.TempDir(), info)
 	require.NoError(t, err)
 	require.NoError(t, run.Close())
@@ -211,5 +211,5 @@ echo '{"Seed":7,"Verdict":"violation","Reasons":[{"verdict":"violation","checker
 	done, difference, err := recording.Replay(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, difference)
-	require.Equal(t, checker.Violation, done.Verdict)
+	require.Equal(t, record.Violation, done.Verdict)
 }

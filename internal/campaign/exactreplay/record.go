@@ -30,8 +30,8 @@ const (
 	binaryFile = "program.gz"
 )
 
-// A record is the content of recordFile.
-type record struct {
+// A replayFile is the content of recordFile.
+type replayFile struct {
 	Version int `json:"version"`
 	Test
 	Conditions
@@ -110,7 +110,7 @@ var saving sync.Mutex
 func Save(dir string, o Order) error {
 	saving.Lock()
 	defer saving.Unlock()
-	r := record{Version: recordVersion, Test: o.Test, Conditions: o.Conditions, Schedule: o.Schedule,
+	r := replayFile{Version: recordVersion, Test: o.Test, Conditions: o.Conditions, Schedule: o.Schedule,
 		Variables: variables()}
 	if o.Test.Program != "" {
 		program := rundir.ProgramAt(o.Test.Program)
@@ -139,7 +139,7 @@ func linkBinary(dir, sha256 string) bool {
 	return false
 }
 
-func readRecord(dir string) (r record, err error) {
+func readRecord(dir string) (r replayFile, err error) {
 	text, err := plaintext.ReadFile(filepath.Join(dir, recordFile))
 	if err != nil {
 		return r, err

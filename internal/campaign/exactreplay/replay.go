@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
@@ -118,8 +119,8 @@ func (r *Recording) Replay(ctx context.Context) (done Outcome, difference string
 }
 
 func (r *Recording) sameFailure(done Outcome) bool {
-	return done.Verdict == r.verdict.Verdict && slices.ContainsFunc(r.verdict.Reasons, func(old checker.Reason) bool {
-		return old.Verdict == done.Verdict && slices.ContainsFunc(done.Reasons, func(now checker.Reason) bool {
+	return done.Verdict == r.verdict.Verdict && slices.ContainsFunc(r.verdict.Reasons, func(old record.Reason) bool {
+		return old.Verdict == done.Verdict && slices.ContainsFunc(done.Reasons, func(now record.Reason) bool {
 			return now.Verdict == old.Verdict && now.Checker == old.Checker
 		})
 	})

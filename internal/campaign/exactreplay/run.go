@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge"
 	"coup/internal/judge/outcome"
 	"coup/internal/process"
@@ -47,12 +48,12 @@ type Outcome struct {
 	Seed       uint64
 	Report     string // the path of report.html; empty if the run was not kept
 	Error      string // why there is no verdict
-	Verdict    checker.Verdict
+	Verdict    record.Verdict
 	Operations int
 	Trace      uint64 // a checksum of the history, including all times
-	Reasons    []checker.Reason
+	Reasons    []record.Reason
 	Failures   []checker.Failure `json:",omitempty"`
-	Scope      *checker.Scope    `json:",omitempty"`
+	Scope      *record.Scope     `json:",omitempty"`
 	Hint       string            `json:",omitempty"` // a likely cause of the failure in the test itself
 	OtherCalls int               `json:",omitempty"` // calls of Simulate that the test made besides the one that ran
 	Used       time.Duration     `json:"-"`          // CPU time of the whole process
@@ -65,7 +66,7 @@ func (o Outcome) Part() outcome.Outcome {
 
 // Failed reports whether the run keeps its test from passing, whatever the other runs show.
 func (o Outcome) Failed() bool {
-	return o.Verdict != "" && o.Verdict != checker.Pass && !o.Part().TestedTooLittle()
+	return o.Verdict != "" && o.Verdict != record.Pass && !o.Part().TestedTooLittle()
 }
 
 // Speed formats the rate of runs that have used the given CPU time.
@@ -142,7 +143,7 @@ func (t Test) Do(ctx context.Context, o Order) (done Outcome, err error) {
 }
 
 // explain returns the finding for a child that exited before its run was complete.
-func (t Test) explain(output, exit string, timedOut bool) checker.Reason {
+func (t Test) explain(output, exit string, timedOut bool) record.Reason {
 	return judge.TestExit{Output: output, Status: exit, TimedOut: timedOut, Limit: runTimeout,
 		Exact: t.Inexact == ""}.Reason()
 }
@@ -151,7 +152,7 @@ func (t Test) explain(output, exit string, timedOut bool) checker.Reason {
 const outputFile = "output.txt"
 
 // salvage completes and keeps the run directory of a child that crashed.
-func salvage(ctx context.Context, o Order, why checker.Reason, output []byte) (Outcome, error) {
+func salvage(ctx context.Context, o Order, why record.Reason, output []byte) (Outcome, error) {
 	found, _ := fs.Glob(os.DirFS(o.Staging), "runs/*/*/run.json")
 	if len(found) == 0 {
 		return Outcome{}, fmt.Errorf("seed %d: the test ended before its run began:\n%s", o.Seed,
@@ -170,13 +171,13 @@ func salvage(ctx context.Context, o Order, why checker.Reason, output []byte) (O
 	}
 	checked, err := report.Check(ctx, dir)
 	if _, lacking := errors.AsType[*rundir.ProgramError](err); lacking { // only the child had the workload's model
-		checked.Verdict, err = checker.Inconclusive, nil
+		checked.Verdict, err = record.Inconclusive, nil
 		why.Details = append(why.Details, "The history was not checked, and has no report: its model is part of the test.")
 	}
-	done := Outcome{Seed: o.Seed, Report: report.Page(dir), Verdict: checker.Worst(checked.Verdict, why.Verdict),
-		Operations: checked.Stats.Invoked, Trace: Trace(dir), Reasons: []checker.Reason{why}}
+	done := Outcome{Seed: o.Seed, Report: report.Page(dir), Verdict: record.Worst(checked.Verdict, why.Verdict),
+		Operations: checked.Stats.Invoked, Trace: Trace(dir), Reasons: []record.Reason{why}}
 	for _, r := range checked.Reasons {
-		if r.Verdict == checker.Violation && r.Text != why.Text {
+		if r.Verdict == record.Violation && r.Text != why.Text {
 			done.Reasons = append(done.Reasons, r)
 		}
 	}

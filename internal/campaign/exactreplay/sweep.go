@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign"
 	"coup/internal/judge/outcome"
 )
@@ -19,7 +19,7 @@ type Sweep struct {
 
 // A Total sums up the runs of a Sweep.
 type Total struct {
-	Verdict  checker.Verdict // set once the sweep has ended
+	Verdict  record.Verdict // set once the sweep has ended
 	Verdicts campaign.Tally
 	Runs     int
 	CPUTime  time.Duration

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
 	"coup/internal/plaintext"
@@ -32,9 +33,9 @@ type Bug struct {
 	// Documented is true if the maintainers document the behavior and do not consider it a bug.
 	Documented bool `toml:"documented"`
 
-	Verdict       checker.Verdict `toml:"verdict"`  // that the bug causes; default violation
-	Checkers      []string        `toml:"checkers"` // that report it
-	ReasonPattern string          `toml:"says"`     // a regular expression that the reason must match; empty matches any
+	Verdict       record.Verdict `toml:"verdict"`  // that the bug causes; default violation
+	Checkers      []string       `toml:"checkers"` // that report it
+	ReasonPattern string         `toml:"says"`     // a regular expression that the reason must match; empty matches any
 
 	// Signatures, Causes and Log tell the bug from other failures of a default run, as the keys of a known failure do.
 	Signatures []string `toml:"signatures"`
@@ -60,7 +61,7 @@ var all = sync.OnceValue(func() []Bug {
 		panic(err) // the file is part of this program
 	}
 	for i, b := range file.Bugs {
-		file.Bugs[i].Verdict = cmp.Or(b.Verdict, checker.Violation)
+		file.Bugs[i].Verdict = cmp.Or(b.Verdict, record.Violation)
 	}
 	return file.Bugs
 })
@@ -117,7 +118,7 @@ func (b Bug) DefaultRun(duration time.Duration) string {
 }
 
 // Matches reports whether a verdict and its first reason indicate this bug.
-func (b Bug) Matches(verdict checker.Verdict, reason checker.Reason) bool {
+func (b Bug) Matches(verdict record.Verdict, reason record.Reason) bool {
 	return verdict == b.Verdict && slices.Contains(b.Checkers, reason.Checker) &&
 		regexp.MustCompile(b.ReasonPattern).MatchString(reason.Text)
 }

@@ -3,7 +3,7 @@ package replay
 import (
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/checker/growth"
 	"coup/internal/judge"
 	"coup/internal/judge/age"
@@ -14,11 +14,11 @@ import (
 const TooYoung = "its cluster was too young, with "
 
 // setAge sets r.Age from the run's evidence, if the run is a window of a soak.
-func (r *Recording) setAge(evidence checker.Evidence) {
+func (r *Recording) setAge(evidence record.Evidence) {
 	if r.Info.Window == nil {
 		return
 	}
-	until := checker.Never
+	until := record.Never
 	if r.Failure.At > 0 {
 		until = r.Failure.At
 	}
@@ -37,7 +37,7 @@ func (r *Recording) ageAtEnd() (reached age.Age) {
 	if r.Info.Window != nil {
 		reached = r.Info.Window.Age
 	}
-	return reached.After(evidence, checker.Never)
+	return reached.After(evidence, record.Never)
 }
 
 // ageConditions returns the condition that a cluster is as old as the one that failed, if that was in a soak.
@@ -61,7 +61,7 @@ func (r *Recording) ageConditions() []condition {
 
 // NeedsAging reports whether the attempts that led to a result have left it open, and had too young a cluster.
 func (r *Recording) NeedsAging(result Result) bool {
-	return r.Info.Window != nil && result.Match == recurrence.NoFailure && result.Report.Verdict != checker.Harness &&
+	return r.Info.Window != nil && result.Match == recurrence.NoFailure && result.Report.Verdict != record.Harness &&
 		len(unmet(r.ageConditions(), []string{result.Dir})) > 0
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 )
@@ -39,10 +40,10 @@ func TestAPassOnTheBuildThatFailedIsInconclusive(t *testing.T) {
 	run, err := rundir.Create(t.TempDir(), rundir.Info{Name: "replay", Options: []byte(`{}`)})
 	require.NoError(t, err)
 	require.NoError(t, run.Close())
-	passed := runner.Conclusion{Dir: run.Dir(), Report: checker.Report{Verdict: checker.Pass}}
+	passed := runner.Conclusion{Dir: run.Dir(), Report: checker.Report{Verdict: record.Pass}}
 	result := Result{Conclusion: passed, Unchanged: true}
 	require.NoError(t, result.Qualify(t.Context()))
-	require.Equal(t, checker.Inconclusive, result.Report.Verdict)
+	require.Equal(t, record.Inconclusive, result.Report.Verdict)
 	require.Equal(t, GitSkip, result.GitBisectCode())
 	info, err := rundir.LoadInfo(run.Dir())
 	require.NoError(t, err)

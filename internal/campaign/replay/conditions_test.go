@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster/crashpoint"
 	"coup/internal/judge/recurrence"
 	"coup/internal/results/rundir"
@@ -23,7 +24,7 @@ func TestConditionsOfAFailure(t *testing.T) {
 		r := &Recording{Faults: everyTenSeconds(1)}
 		r.Faults[0].CrashHits = &nemesis.CrashHits{Install: &nemesis.CrashPoint{Hit: &crashpoint.Hit{Point: point}}}
 		r.Options.Schedule, r.Options.LoseUnsynced, r.Failure.At = r.Faults, powerLoss, 2*time.Second+quiet
-		r.Info.Timeline = checker.Timeline{Load: time.Second, End: r.Failure.At}
+		r.Info.Timeline = record.Timeline{Load: time.Second, End: r.Failure.At}
 		return r
 	}
 	recorded := run(true, "rename log", 8*time.Second)
@@ -92,7 +93,7 @@ func TestAnUnmetConditionIsPartOfTheVerdict(t *testing.T) {
 	run, err := rundir.Create(t.TempDir(), rundir.Info{Name: "replay", Options: []byte(`{"lose_unsynced":false}`)})
 	require.NoError(t, err)
 	require.NoError(t, run.Close())
-	passed := runner.Conclusion{Dir: run.Dir(), Report: checker.Report{Verdict: checker.Pass}}
+	passed := runner.Conclusion{Dir: run.Dir(), Report: checker.Report{Verdict: record.Pass}}
 	for powerLoss, want := range []int{GitGood, GitSkip} {
 		recorded := Recording{Faults: everyTenSeconds(1), Options: runner.Options{LoseUnsynced: powerLoss > 0}}
 		result, err := recorded.Try(Trial{}, func(Script) (runner.Conclusion, error) { return passed, nil })
@@ -101,7 +102,7 @@ func TestAnUnmetConditionIsPartOfTheVerdict(t *testing.T) {
 		require.Equal(t, want, result.GitBisectCode())
 		stored, _ := rundir.LoadVerdict(run.Dir())
 		require.Equal(t, want == GitSkip,
-			slices.ContainsFunc(stored.Reasons, func(r checker.Reason) bool { return r.Text == result.String() }))
+			slices.ContainsFunc(stored.Reasons, func(r record.Reason) bool { return r.Text == result.String() }))
 	}
 }
 
@@ -111,16 +112,16 @@ func TestAConclusionNamesOnlyTheFirstConditions(t *testing.T) {
 
 func TestNoChangeMakesAFailureAbsentBeforeItIsDue(t *testing.T) {
 	recorded := Recording{Failure: checker.Failure{Signature: "crash: timer", At: 28 * time.Second}}
-	recorded.Info.Timeline = checker.Timeline{Load: time.Second, End: time.Minute}
+	recorded.Info.Timeline = record.Timeline{Load: time.Second, End: time.Minute}
 	for end, want := range map[time.Duration]recurrence.Answer{
 		20 * time.Second: recurrence.Undecided, 30 * time.Second: recurrence.Absent,
 	} {
 		run, err := rundir.Create(t.TempDir(), rundir.Info{Name: "replay", Options: []byte(`{}`),
-			Timeline: checker.Timeline{Load: time.Second, End: end}})
+			Timeline: record.Timeline{Load: time.Second, End: end}})
 		require.NoError(t, err)
 		require.NoError(t, run.Close())
 		play := func(Script) (runner.Conclusion, error) {
-			return runner.Conclusion{Dir: run.Dir(), Report: checker.Report{Verdict: checker.Pass}}, nil
+			return runner.Conclusion{Dir: run.Dir(), Report: checker.Report{Verdict: record.Pass}}, nil
 		}
 		for change := range recurrence.NoFaults + 1 {
 			result, err := recorded.Try(Trial{Change: change, Script: Script{For: 27 * time.Second}}, play)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/judge"
 	"coup/internal/judge/age"
@@ -86,7 +87,7 @@ func Load(dir string) (*Recording, error) {
 // comes from a release that did not group failures.
 func Failures(ctx context.Context, dir string) ([]checker.Failure, error) {
 	verdict, err := rundir.LoadVerdict(dir)
-	failed := verdict.Verdict == checker.Violation || verdict.Verdict == checker.Unavailable
+	failed := verdict.Verdict == record.Violation || verdict.Verdict == record.Unavailable
 	if err == nil && (!failed || len(verdict.DistinctFailures) > 0) {
 		updateSignatures(dir, verdict)
 		return verdict.DistinctFailures, nil
@@ -175,7 +176,7 @@ func (r *Recording) beforeWorkload() bool {
 // help, because the next round can repair the damage before anything reads it.
 func (r *Recording) AfterWorkload() bool {
 	final := r.Info.Timeline.Final
-	return final > 0 && r.Failure.At >= final && r.Failure.Verdict == checker.Violation
+	return final > 0 && r.Failure.At >= final && r.Failure.Verdict == record.Violation
 }
 
 // possibleCauses drops the faults that came after the failure, and those that hit another cluster: each first start

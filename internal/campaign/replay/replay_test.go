@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster/crashpoint"
 	"coup/history"
 	"coup/internal/judge/recurrence"
@@ -98,11 +99,11 @@ func TestReproduce(t *testing.T) {
 	recorded := checker.Failure{Signature: "lost write after a crash", Anomaly: "lost write"}
 	similar := checker.Failure{Signature: "stale value after a partition or pause", Anomaly: "stale value"}
 	reports := map[rune]checker.Report{
-		'p': {Verdict: checker.Pass}, 'i': {Verdict: checker.Inconclusive}, 'h': {Verdict: checker.Harness},
-		's': {Verdict: checker.Violation, DistinctFailures: []checker.Failure{recorded}},
-		'm': {Verdict: checker.Violation, DistinctFailures: []checker.Failure{similar}},
-		'x': {Verdict: checker.Pass, Faults: []checker.FaultCount{{Fault: nemesis.CrashPointSearch, Missed: 2}}},
-		'd': {Verdict: checker.Violation, DistinctFailures: []checker.Failure{{Signature: "crash: b"}}},
+		'p': {Verdict: record.Pass}, 'i': {Verdict: record.Inconclusive}, 'h': {Verdict: record.Harness},
+		's': {Verdict: record.Violation, DistinctFailures: []checker.Failure{recorded}},
+		'm': {Verdict: record.Violation, DistinctFailures: []checker.Failure{similar}},
+		'x': {Verdict: record.Pass, Faults: []checker.FaultCount{{Fault: nemesis.CrashPointSearch, Missed: 2}}},
+		'd': {Verdict: record.Violation, DistinctFailures: []checker.Failure{{Signature: "crash: b"}}},
 	}
 	for name, c := range map[string]struct {
 		faults  int
@@ -144,14 +145,14 @@ func TestReproduce(t *testing.T) {
 
 // Catches a replay in which each round of a fault repairs what only the final reads would have seen.
 func TestAFailureOfTheFinalReadsGetsManyShortClusters(t *testing.T) {
-	r := Recording{Failure: checker.Failure{Verdict: checker.Violation, At: time.Hour}, Faults: everyTenSeconds(20),
+	r := Recording{Failure: checker.Failure{Verdict: record.Violation, At: time.Hour}, Faults: everyTenSeconds(20),
 		Suspects: []int{2}}
 	r.Info.Timeline.Final = time.Hour
 	var lengths []int
 	_, err := r.Reproduce(t.Context(), time.Minute, func(s Script) (runner.Conclusion, error) {
 		require.Zero(t, s.For)
 		lengths = append(lengths, len(s.Faults))
-		return runner.Conclusion{Report: checker.Report{Verdict: checker.Pass}}, nil
+		return runner.Conclusion{Report: checker.Report{Verdict: record.Pass}}, nil
 	}, func(Result) {})
 	require.NoError(t, err)
 	require.Equal(t, []int{2, 2, 2, 2, 20}, lengths)

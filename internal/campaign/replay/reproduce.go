@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge/recurrence"
 	"coup/nemesis"
 )
@@ -71,7 +71,7 @@ func (r *Recording) Reproduce(ctx context.Context, budget time.Duration,
 		attempts = append(attempts, result.Dir)
 		endedEarly := (result.Match != recurrence.NoFailure || script.For == 0 && r.AfterWorkload()) &&
 			time.Until(deadline) > r.Options.WarmUp && attempt < maxAttempts
-		if result.Match == recurrence.Same || result.Report.Verdict == checker.Harness || ctx.Err() != nil ||
+		if result.Match == recurrence.Same || result.Report.Verdict == record.Harness || ctx.Err() != nil ||
 			complete && !endedEarly {
 			if !complete && ctx.Err() != nil {
 				best.Unmet = slices.Insert(best.Unmet, 0, "it was interrupted")

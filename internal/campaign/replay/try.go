@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge/recurrence"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
@@ -48,7 +49,7 @@ func (r *Recording) Try(t Trial, play Player) (Result, error) {
 		return result, err
 	}
 	result.Failure, result.Match = recurrence.Compare(r.Failure, result.Report)
-	if result.Report.Verdict == checker.Pass || t.Change.OmitsFaults() {
+	if result.Report.Verdict == record.Pass || t.Change.OmitsFaults() {
 		result.Unmet = unmet(r.conditionsOf(t), append(slices.Clip(t.earlier), result.Dir))
 	}
 	return result, nil
@@ -57,10 +58,10 @@ func (r *Recording) Try(t Trial, play Player) (Result, error) {
 // Qualify makes a run inconclusive, also in its directory, if it has passed without the conditions of the failure, or
 // is Unchanged.
 func (r *Result) Qualify(ctx context.Context) error {
-	if r.Report.Verdict != checker.Pass || len(r.Unmet) == 0 && !r.Unchanged {
+	if r.Report.Verdict != record.Pass || len(r.Unmet) == 0 && !r.Unchanged {
 		return nil
 	}
-	reason := checker.Reason{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: r.String()}
+	reason := record.Reason{Verdict: record.Inconclusive, Checker: runner.NameRun, Text: r.String()}
 	if r.Unchanged {
 		reason.Text, reason.Waiver = missedText, changedWaiver
 	}
@@ -128,7 +129,7 @@ func (r Result) String() string {
 		return cannotTell("the maintenance of " + r.missed() + " never succeeded, or the fault missed it")
 	case r.missed() != "":
 		return cannotTell(r.missed() + " never hit the recorded crash point or role")
-	case r.Report.Verdict != checker.Pass:
+	case r.Report.Verdict != record.Pass:
 		return cannotTell("its verdict is " + string(r.Report.Verdict))
 	}
 	return "The failure did not appear."

@@ -55,7 +55,7 @@ func (a *avoidance) learn(failures []checker.Failure) {
 				causes[a.effectOf(culprit(other))] = true
 			}
 		}
-		survivable := f.Verdict == checker.Violation && f.Checker != checker.NameProcesses &&
+		survivable := f.Verdict == record.Violation && f.Checker != checker.NameProcesses &&
 			f.Checker != checker.NameCrashPoints
 		nothingLeft := len(a.planned.Faults) < 2 && a.count(f) > 1
 		// Among so many forms of SQL, a statement is a likelier cause than the fault that happened to come before it.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/cluster/outside"
@@ -24,7 +25,7 @@ type Cluster struct {
 	Seed     uint64 `json:"seed"`
 	Avoiding string `json:"avoiding"` // see Search.Starting
 	// Problem says why the cluster has no verdict. It is nil if there is one.
-	Problem *checker.Reason `json:"problem,omitempty"`
+	Problem *record.Reason `json:"problem,omitempty"`
 
 	leftovers []outside.Write // the files behind Left
 }
@@ -34,18 +35,18 @@ var errNotStarted = errors.New("it was interrupted before it started")
 
 // withoutVerdict records why a cluster has no verdict of its own.
 func (c *Cluster) withoutVerdict(err error) {
-	c.Problem = &checker.Reason{Verdict: checker.Harness, Checker: checker.NameHarness,
+	c.Problem = &record.Reason{Verdict: record.Harness, Checker: checker.NameHarness,
 		Text: "It produced no verdict: " + err.Error() + "."}
 	if text, is := errors.AsType[childError](err); is {
 		c.Problem.Text = string(text)
 	} else if errors.Is(err, errNotStarted) {
-		c.Problem.Verdict, c.Problem.Checker = checker.Inconclusive, runner.NameRun
+		c.Problem.Verdict, c.Problem.Checker = record.Inconclusive, runner.NameRun
 	}
 	c.Conclusion = concludedBy(*c.Problem)
 }
 
-func concludedBy(reason checker.Reason) runner.Conclusion {
-	return runner.Conclusion{Report: checker.Report{Verdict: reason.Verdict, Reasons: []checker.Reason{reason}}}
+func concludedBy(reason record.Reason) runner.Conclusion {
+	return runner.Conclusion{Report: checker.Report{Verdict: reason.Verdict, Reasons: []record.Reason{reason}}}
 }
 
 // cluster runs one cluster, and tells its observer of all its failures.
@@ -70,11 +71,11 @@ func (g *searching) cluster(a *attempt) (Cluster, error) {
 	c.leftovers = left()
 	c.Left = outside.Directories(c.leftovers, func(outside.Write) bool { return true })
 	c.Recovered = outside.Directories(c.leftovers, outside.Write.IsState)
-	c.Stalled, c.Stopped = watch.stalled, context.Cause(a.worker.ctx) == errStopped && c.Report.Verdict != checker.Pass
+	c.Stalled, c.Stopped = watch.stalled, context.Cause(a.worker.ctx) == errStopped && c.Report.Verdict != record.Pass
 	for _, f := range conclusion.Report.DistinctFailures {
 		watch.Failure(f)
 	}
-	if c.Smaller && c.Dir != "" && c.Report.Verdict != checker.Pass {
+	if c.Smaller && c.Dir != "" && c.Report.Verdict != record.Pass {
 		c.noteLastSuccesses()
 	}
 	return c, err

@@ -17,6 +17,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/internal/judge/clusters"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
@@ -74,7 +75,7 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 		return runner.Conclusion{}, err
 	}
 	own := []string{"kill-leader", "split", "bridge", "kill-all"}[(m.Number-1)%4]
-	r := checker.Report{Verdict: checker.Pass, Stats: checker.Stats{OK: 1}, Scope: &checker.Scope{Injected: []string{own}}}
+	r := checker.Report{Verdict: record.Pass, Stats: stats.Stats{OK: 1}, Scope: &record.Scope{Injected: []string{own}}}
 	if m.Additional() {
 		err = run.Fault(nemesis.Event{ID: 1, Fault: own, Seed: &s.Options.Seed, Phase: nemesis.Install,
 			Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled}})
@@ -97,15 +98,15 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 		time.Sleep(100 * time.Millisecond)
 	}
 	if ctx.Err() != nil {
-		r.Reasons = []checker.Reason{interrupted}
+		r.Reasons = []record.Reason{interrupted}
 	}
 	if m.Number == f.outside {
 		err = rundir.WriteJSON(m.outsideFile(), []string{"/var/lib/store"})
 	}
 	for _, reason := range r.Reasons {
-		r.Verdict = checker.Worst(r.Verdict, reason.Verdict)
+		r.Verdict = record.Worst(r.Verdict, reason.Verdict)
 	}
-	if r.Verdict == checker.Violation {
+	if r.Verdict == record.Violation {
 		s.Observer.(proofObserver).Proven(r)
 		time.Sleep(f.removal)
 	}
@@ -148,7 +149,7 @@ func (f *fakeTeam) do(t *testing.T) (r Result) {
 func TestTheFirstClusterOfATeamIsTheRunAsPlanned(t *testing.T) {
 	f := new(fakeTeam)
 	r := f.do(t)
-	require.Equal(t, checker.Pass, r.Report.Verdict)
+	require.Equal(t, record.Pass, r.Report.Verdict)
 	require.ElementsMatch(t, []string{"kill-leader", "split", "bridge"}, r.Report.Scope.Injected)
 	require.Len(t, f.setups, 3)
 	first, second, third := f.setups[1].Options, f.setups[2].Options, f.setups[3].Options
@@ -165,37 +166,37 @@ func TestTheFirstClusterOfATeamIsTheRunAsPlanned(t *testing.T) {
 // Catches a failure that the first cluster's pass hides, a gap of the first that another's pass hides, a correct system
 // that is blamed for the limits of an additional cluster, and a scope that counts what was not checked.
 func TestTheVerdictOfATeam(t *testing.T) {
-	with := func(v checker.Verdict) func(*checker.Report) {
-		return func(r *checker.Report) { r.Reasons = []checker.Reason{{Verdict: v}} }
+	with := func(v record.Verdict) func(*checker.Report) {
+		return func(r *checker.Report) { r.Reasons = []record.Reason{{Verdict: v}} }
 	}
 	gap := func(r *checker.Report) {
-		r.Reasons = []checker.Reason{{Verdict: checker.Inconclusive, Checker: checker.NameCoverage, Gap: record.GapCoverage}}
+		r.Reasons = []record.Reason{{Verdict: record.Inconclusive, Checker: checker.NameCoverage, Gap: record.GapCoverage}}
 	}
-	violation, outage := with(checker.Violation), with(checker.Unavailable)
+	violation, outage := with(record.Violation), with(record.Unavailable)
 	neverServes := func(r *checker.Report) { r.Stats.OK = 0; violation(r) }
 	crash := func(r *checker.Report) { violation(r); r.Reasons[0].Checker = checker.NameProcesses }
 	type ends = map[int]func(*checker.Report)
 	neverForm := ends{2: neverServes, 3: neverServes, 4: neverServes, 5: neverServes}
 	for name, c := range map[string]struct {
 		ends                        ends
-		want                        checker.Verdict
+		want                        record.Verdict
 		outside, decisive, clusters int
 	}{
-		"a violation in the first":      {ends{1: violation}, checker.Violation, 1, 1, 3},
-		"a violation in the second":     {ends{2: violation}, checker.Violation, 0, 2, 3},
-		"a gap in the first":            {ends{1: gap}, checker.Inconclusive, 0, 1, 3},
-		"a gap in the second":           {ends{2: gap}, checker.Pass, 0, 1, 3},
-		"an exit in the second":         {ends{2: with(checker.Inconclusive)}, checker.Inconclusive, 0, 1, 4},
-		"an error in the second":        {ends{2: with(checker.Harness)}, checker.Inconclusive, 0, 1, 4},
-		"an outage that recurs":         {ends{2: outage, 5: outage}, checker.Unavailable, 0, 2, 5},
-		"an outage that does not":       {ends{2: outage}, checker.Inconclusive, 0, 1, 6},
-		"three nodes that never form":   {neverForm, checker.Pass, 0, 1, 7},
-		"a rare failure to start":       {ends{2: neverServes}, checker.Inconclusive, 0, 1, 7},
-		"a refused write":               {ends{2: crash, 4: crash, 5: crash}, checker.Pass, 2, 1, 8},
-		"a flaky crash beside a write":  {ends{2: crash, 4: crash}, checker.Inconclusive, 2, 1, 9},
-		"a rare crash beside a write":   {ends{2: crash}, checker.Inconclusive, 2, 1, 8},
-		"a bug beside a refused write":  {ends{2: violation, 5: violation}, checker.Violation, 2, 2, 5},
-		"files that the first has left": {ends{2: violation, 4: violation}, checker.Inconclusive, 2, 1, 4},
+		"a violation in the first":      {ends{1: violation}, record.Violation, 1, 1, 3},
+		"a violation in the second":     {ends{2: violation}, record.Violation, 0, 2, 3},
+		"a gap in the first":            {ends{1: gap}, record.Inconclusive, 0, 1, 3},
+		"a gap in the second":           {ends{2: gap}, record.Pass, 0, 1, 3},
+		"an exit in the second":         {ends{2: with(record.Inconclusive)}, record.Inconclusive, 0, 1, 4},
+		"an error in the second":        {ends{2: with(record.Harness)}, record.Inconclusive, 0, 1, 4},
+		"an outage that recurs":         {ends{2: outage, 5: outage}, record.Unavailable, 0, 2, 5},
+		"an outage that does not":       {ends{2: outage}, record.Inconclusive, 0, 1, 6},
+		"three nodes that never form":   {neverForm, record.Pass, 0, 1, 7},
+		"a rare failure to start":       {ends{2: neverServes}, record.Inconclusive, 0, 1, 7},
+		"a refused write":               {ends{2: crash, 4: crash, 5: crash}, record.Pass, 2, 1, 8},
+		"a flaky crash beside a write":  {ends{2: crash, 4: crash}, record.Inconclusive, 2, 1, 9},
+		"a rare crash beside a write":   {ends{2: crash}, record.Inconclusive, 2, 1, 8},
+		"a bug beside a refused write":  {ends{2: violation, 5: violation}, record.Violation, 2, 2, 5},
+		"files that the first has left": {ends{2: violation, 4: violation}, record.Inconclusive, 2, 1, 4},
 	} {
 		f := &fakeTeam{outside: c.outside, ends: func(number int, r *checker.Report, _ string) time.Duration {
 			if c.ends[number] == nil {
@@ -215,7 +216,7 @@ func TestTheVerdictOfATeam(t *testing.T) {
 			require.NoError(t, s.Options.Validate(s.Faults), name)
 			require.Equal(t, later.Role != clusters.Control, slices.Equal(s.Options.Faults, []string{"split"}), name)
 		}
-		if c.want == checker.Pass {
+		if c.want == record.Pass {
 			require.NotContains(t, r.Report.Scope.Injected, "split", name)
 			require.Subset(t, r.Report.Scope.Notes, r.Dismissals(), name)
 			require.Equal(t, c.outside > 0, strings.Contains(fmt.Sprint(r.Report.Scope.Notes), "--workers 1"), name)
@@ -234,7 +235,7 @@ func TestAProvenViolationStopsTheOthersBeforeItsClusterIsRemoved(t *testing.T) {
 			if number != 2 {
 				return 0
 			}
-			r.Reasons = []checker.Reason{{Verdict: checker.Violation}}
+			r.Reasons = []record.Reason{{Verdict: record.Violation}}
 			return 10 * time.Second
 		}
 		f.do(t)
@@ -245,20 +246,20 @@ func TestAProvenViolationStopsTheOthersBeforeItsClusterIsRemoved(t *testing.T) {
 }
 
 func TestAKnownFailureOfOneClusterHidesNoNewOneOfAnother(t *testing.T) {
-	known := checker.Failure{Known: "#1", Signature: "crash", Verdict: checker.Violation}
+	known := checker.Failure{Known: "#1", Signature: "crash", Verdict: record.Violation}
 	f := &fakeTeam{ends: func(number int, r *checker.Report, _ string) time.Duration {
 		switch number {
 		case 1:
-			r.Reasons, r.DistinctFailures = []checker.Reason{{Verdict: checker.Unavailable}}, []checker.Failure{{}}
+			r.Reasons, r.DistinctFailures = []record.Reason{{Verdict: record.Unavailable}}, []checker.Failure{{}}
 			return 30 * time.Second
 		case 2:
-			r.Reasons, r.DistinctFailures = []checker.Reason{{Verdict: checker.Violation}}, []checker.Failure{known}
+			r.Reasons, r.DistinctFailures = []record.Reason{{Verdict: record.Violation}}, []checker.Failure{known}
 			return 5 * time.Second
 		}
 		return 0
 	}}
 	got := f.do(t).Report
-	require.Equal(t, checker.Unavailable, got.Verdict)
+	require.Equal(t, record.Unavailable, got.Verdict)
 	require.Contains(t, got.Reasons[len(got.Reasons)-1].Text, "Another cluster has failed too")
 }
 
@@ -269,7 +270,7 @@ func TestAPassKeepsTheLimitsAndTheDismissedFailuresOfAdditionalClusters(t *testi
 			r.Scope.Note(runner.NoteAdditional, "A limit of one.")
 			record.AddNotes(r.Scope, record.NoteSchedule, "The adaptive schedule injected 1 fault.")
 		case 3, 4, 5:
-			r.Reasons, r.Stats.OK = []checker.Reason{{Verdict: checker.Unavailable}}, 0
+			r.Reasons, r.Stats.OK = []record.Reason{{Verdict: record.Unavailable}}, 0
 			r.DistinctFailures = []checker.Failure{{Title: "no progress"}}
 		}
 		return 0
@@ -288,7 +289,7 @@ func TestATeamFollowsTheLoadOfTheMachine(t *testing.T) {
 			}
 			return roomForTwo
 		}}
-		require.Equal(t, checker.Pass, f.do(t).Report.Verdict)
+		require.Equal(t, record.Pass, f.do(t).Report.Verdict)
 		return f
 	}
 	require.Len(t, busyBetween(0, time.Hour).setups, 1)

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign"
 	"coup/internal/format"
 	"coup/internal/judge/clusters"
@@ -46,7 +47,7 @@ type Processes struct {
 type Assignment struct {
 	Options         runner.Options
 	Results, Binary string // Options omits them from its JSON
-	Skipped         []checker.SkippedFault
+	Skipped         []record.SkippedFault
 	Command         []string
 	Keep            map[string][]byte
 	Known           []checker.KnownFailure
@@ -83,7 +84,7 @@ func (p Processes) Run(ctx, killCtx context.Context, s runner.Setup, m Member) (
 	a := Assignment{Options: s.Options, Results: s.Options.Results, Binary: p.Binary, Command: s.Command, Keep: s.Keep,
 		Known: s.Known, EarlierPasses: s.EarlierPasses, Images: s.Images, CPUs: p.CPUs, Member: m}
 	for _, l := range s.Skipped {
-		a.Skipped = append(a.Skipped, checker.SkippedFault{Fault: l.Fault.Name,
+		a.Skipped = append(a.Skipped, record.SkippedFault{Fault: l.Fault.Name,
 			Reason: strings.TrimPrefix(l.Reason.Error(), l.Fault.Label()+" ")})
 	}
 	if err := rundir.WriteState(filepath.Join(dir, fileAssignment), a); err != nil {
@@ -102,7 +103,7 @@ func (p Processes) Run(ctx, killCtx context.Context, s runner.Setup, m Member) (
 		child.Stderr = p.Stderr
 	}
 	var o childResult
-	ended := campaign.Run(stopCtx, killCtx, child, func(process.Result) (checker.Verdict, error) {
+	ended := campaign.Run(stopCtx, killCtx, child, func(process.Result) (record.Verdict, error) {
 		return "", readJSON(filepath.Join(dir, fileOutcome), &o)
 	})
 	switch {
@@ -117,7 +118,7 @@ func (p Processes) Run(ctx, killCtx context.Context, s runner.Setup, m Member) (
 		return runner.Conclusion{}, errors.New(o.Error)
 	}
 	for i := range o.Report.Reasons {
-		o.Report.Reasons[i].Omitted = make([]checker.Reason, o.Omitted[i])
+		o.Report.Reasons[i].Omitted = make([]record.Reason, o.Omitted[i])
 	}
 	c := runner.Conclusion{Report: o.Report, Dir: o.Dir}
 	if o.Unwritten != "" {

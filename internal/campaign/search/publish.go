@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge"
 	"coup/internal/judge/failure"
 	"coup/internal/results/report"
@@ -78,7 +78,7 @@ func (r *Result) write() error {
 		series.Findings = append(series.Findings, finding)
 	}
 	for _, reason := range r.Report.Reasons {
-		if reason.Verdict == checker.Harness || reason.Verdict == checker.Inconclusive {
+		if reason.Verdict == record.Harness || reason.Verdict == record.Inconclusive {
 			series.Notes = append(series.Notes, reason.Text)
 		}
 	}
@@ -157,7 +157,7 @@ func Check(ctx context.Context, dir string) (Result, error) {
 		if _, valid := errors.AsType[*rundir.UnwrittenError](c.Unwritten); c.Unwritten != nil && !valid {
 			return r, fmt.Errorf("cluster %d: %w", c.Number, c.Unwritten)
 		}
-		supplemented := slices.ContainsFunc(c.Report.Reasons, func(r checker.Reason) bool { return r.In != "" })
+		supplemented := slices.ContainsFunc(c.Report.Reasons, func(r record.Reason) bool { return r.In != "" })
 		if r.Grows && (c.Number == 1 || supplemented) { // its record has the earlier result of the others
 			stored, err := rundir.Read(c.Dir)
 			if err != nil {

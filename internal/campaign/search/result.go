@@ -91,7 +91,7 @@ func (r Result) Occurrences() []checker.Failure { return r.record().Occurrences(
 // returns none unless a cluster has passed, or has served under a fault.
 func (r Result) Unseen() []checker.KnownFailure {
 	if !slices.ContainsFunc(r.Clusters, func(c Cluster) bool {
-		return c.Report.Verdict == checker.Pass || c.Report.Stats.OK > 0 && injected(c.Report) > 0
+		return c.Report.Verdict == record.Pass || c.Report.Stats.OK > 0 && injected(c.Report) > 0
 	}) {
 		return nil
 	}
@@ -122,7 +122,7 @@ func (r Result) combine() checker.Report {
 			total.AddDetails(fmt.Sprint("Cluster ", c.Number), part)
 		} else {
 			for _, f := range part.Faults {
-				f.Verdict, f.Reasons = checker.Pass, nil // the reasons of the search have those that count
+				f.Verdict, f.Reasons = record.Pass, nil // the reasons of the search have those that count
 				total.AddFault(f)
 			}
 		}
@@ -135,7 +135,7 @@ func (r Result) combine() checker.Report {
 }
 
 // withNotes returns the merged scope of the clusters, with notes that name their cluster unless all have them.
-func (r Result) withNotes(merged *checker.Scope) *checker.Scope {
+func (r Result) withNotes(merged *record.Scope) *record.Scope {
 	if merged == nil {
 		return nil
 	}
@@ -208,7 +208,7 @@ func (r Result) Table() [][]string {
 	rows := [][]string{{"cluster", "verdict", "took", "faults", "run", "failures", "avoiding"}}
 	for _, c := range r.Clusters {
 		verdict, own := string(c.Report.Verdict), len(c.Report.DistinctFailures)
-		if c.Stopped && c.Report.Verdict == checker.Inconclusive {
+		if c.Stopped && c.Report.Verdict == record.Inconclusive {
 			verdict = "stopped"
 		}
 		name := fmt.Sprint(c.Number)

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/control"
 	"coup/internal/campaign/replay"
 	"coup/internal/judge/clusters"
@@ -271,14 +272,14 @@ func (g *searching) finish(a *attempt, c Cluster, err error) {
 	earlier := r.Occurrences()
 	r.Clusters = append(r.Clusters, c)
 	slices.SortFunc(r.Clusters, func(a, b Cluster) int { return a.Number - b.Number })
-	if g.KeepGoing || c.Report.Verdict != checker.Pass {
+	if g.KeepGoing || c.Report.Verdict != record.Pass {
 		a.member.withdraw()
 		g.growth.until = time.Time{} // the next one would fare no better
 	}
 	if r.Rule(c).Standing == clusters.Open {
 		g.dismissAll()
 	}
-	broken := a.Role == clusters.Planned && len(c.Report.DistinctFailures) == 0 && c.Report.Verdict == checker.Harness
+	broken := a.Role == clusters.Planned && len(c.Report.DistinctFailures) == 0 && c.Report.Verdict == record.Harness
 	if broken {
 		g.harnessErrors++
 	}

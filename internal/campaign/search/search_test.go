@@ -35,8 +35,8 @@ type world struct {
 	own    []nemesis.Fault // of the system
 	now    time.Time
 	setups []runner.Setup
-	images int                                // the cluster that checks crash images; 0 if none does
-	also   func(cluster int) []checker.Reason // further reasons; may be nil
+	images int                               // the cluster that checks crash images; 0 if none does
+	also   func(cluster int) []record.Reason // further reasons; may be nil
 }
 
 func (w *world) run(_, _ context.Context, s runner.Setup, _ Member) (runner.Conclusion, error) {
@@ -44,27 +44,27 @@ func (w *world) run(_, _ context.Context, s runner.Setup, _ Member) (runner.Conc
 	if err := s.Options.Validate(s.Faults); err != nil {
 		return runner.Conclusion{}, err
 	}
-	r, took := checker.Report{Verdict: checker.Pass}, s.Options.Duration
+	r, took := checker.Report{Verdict: record.Pass}, s.Options.Duration
 	for _, b := range w.bugs {
 		i := slices.IndexFunc(s.Faults, func(f nemesis.Fault) bool { return slices.Contains(b.faults, f.Name) })
 		if i < 0 || b.after > took || b.cause == failure.PowerLoss && !s.Options.LoseUnsynced {
 			continue
 		}
 		took = b.after
-		r.Reasons = []checker.Reason{{Verdict: checker.Violation, Checker: checker.NameProcesses, Text: b.signature}}
+		r.Reasons = []record.Reason{{Verdict: record.Violation, Checker: checker.NameProcesses, Text: b.signature}}
 		r.DistinctFailures = []checker.Failure{{Title: b.signature, Signature: b.signature, Cause: b.cause, Symptoms: 1,
-			Verdict: checker.Violation, Checker: checker.NameProcesses, Proof: []string{b.signature},
+			Verdict: record.Violation, Checker: checker.NameProcesses, Proof: []string{b.signature},
 			Suspects: []checker.Suspect{{Fault: s.Faults[i].Name, Cause: b.cause}}}}
 	}
 	if w.also != nil {
 		r.Reasons = append(r.Reasons, w.also(len(w.setups))...)
 	}
 	for _, reason := range r.Reasons {
-		r.Verdict = checker.Worst(r.Verdict, reason.Verdict)
+		r.Verdict = record.Worst(r.Verdict, reason.Verdict)
 	}
 	failure.Label(r.DistinctFailures, s.KnownFailures())
 	if w.now = w.now.Add(took); len(w.setups) == w.images {
-		r.Scope = &checker.Scope{CrashImages: &checker.CrashImages{Took: s.Images.Owed}}
+		r.Scope = &record.Scope{CrashImages: &checker.CrashImages{Took: s.Images.Owed}}
 	}
 	return runner.Conclusion{Report: r, Dir: s.Options.Results + "/runs/run/cluster"}, nil
 }
@@ -119,13 +119,13 @@ func TestOneBugDoesNotHideTheNext(t *testing.T) {
 	w := &world{bugs: []bug{unsynced, restart, partition}}
 	r := w.search(t, t.Context(), faults, entry(unsynced))
 	require.ElementsMatch(t, []string{unsynced.signature, restart.signature, partition.signature}, signatures(r))
-	require.Equal(t, checker.Violation, r.Report.Verdict, "the known failure must not excuse the others")
+	require.Equal(t, record.Violation, r.Report.Verdict, "the known failure must not excuse the others")
 	require.InDelta(t, 600, r.took.Seconds(), minCluster.Seconds(), "it must use its time")
 	require.NotEqual(t, w.setups[0].Options.Seed, w.setups[1].Options.Seed)
 
 	_, stored, err := rundir.LatestVerdict(w.setups[0].Options.Results)
 	require.NoError(t, err)
-	require.Equal(t, checker.Violation, stored.Verdict, "latest must not be the last cluster, which passed")
+	require.Equal(t, record.Violation, stored.Verdict, "latest must not be the last cluster, which passed")
 	require.Len(t, stored.DistinctFailures, 3)
 }
 
@@ -204,14 +204,14 @@ func TestWithoutAFailureASearchIsAnOrdinaryRun(t *testing.T) {
 }
 
 func TestKnownFailuresPassOnlyIfEnoughWasTested(t *testing.T) {
-	always := func(verdict checker.Verdict, name string) func(int) []checker.Reason {
+	always := func(verdict record.Verdict, name string) func(int) []record.Reason {
 		gap := map[string]string{checker.NameCoverage: record.GapCoverage}[name]
-		return func(int) []checker.Reason {
-			return []checker.Reason{{Verdict: verdict, Checker: name, Text: "x", Gap: gap}}
+		return func(int) []record.Reason {
+			return []record.Reason{{Verdict: verdict, Checker: name, Text: "x", Gap: gap}}
 		}
 	}
-	inSecond := func(verdict checker.Verdict, name string) func(int) []checker.Reason {
-		return func(cluster int) []checker.Reason {
+	inSecond := func(verdict record.Verdict, name string) func(int) []record.Reason {
+		return func(cluster int) []record.Reason {
 			return always(verdict, name)(cluster)[:map[bool]int{true: 1}[cluster == 2]]
 		}
 	}
@@ -220,15 +220,15 @@ func TestKnownFailuresPassOnlyIfEnoughWasTested(t *testing.T) {
 	for name, c := range map[string]struct {
 		faults string
 		known  checker.KnownFailure
-		also   func(int) []checker.Reason
-		want   checker.Verdict
+		also   func(int) []record.Reason
+		want   record.Verdict
 	}{
-		"known":                {faults, entry(unsynced), nil, checker.Pass},
-		"another cause":        {faults, otherCause, nil, checker.Violation},
-		"one short cluster":    {faults, entry(unsynced), inSecond(checker.Inconclusive, checker.NameCoverage), checker.Pass},
-		"only short clusters":  {faults, entry(unsynced), always(checker.Inconclusive, checker.NameCoverage), checker.Inconclusive},
-		"an undecided history": {faults, entry(unsynced), inSecond(checker.Inconclusive, checker.NameObjects), checker.Inconclusive},
-		"a harness error":      {faults, entry(unsynced), inSecond(checker.Harness, checker.NameHarness), checker.Harness},
+		"known":                {faults, entry(unsynced), nil, record.Pass},
+		"another cause":        {faults, otherCause, nil, record.Violation},
+		"one short cluster":    {faults, entry(unsynced), inSecond(record.Inconclusive, checker.NameCoverage), record.Pass},
+		"only short clusters":  {faults, entry(unsynced), always(record.Inconclusive, checker.NameCoverage), record.Inconclusive},
+		"an undecided history": {faults, entry(unsynced), inSecond(record.Inconclusive, checker.NameObjects), record.Inconclusive},
+		"a harness error":      {faults, entry(unsynced), inSecond(record.Harness, checker.NameHarness), record.Harness},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := (&world{bugs: []bug{unsynced}, also: c.also}).search(t, t.Context(), c.faults, c.known)
@@ -241,7 +241,7 @@ func TestKnownFailuresPassOnlyIfEnoughWasTested(t *testing.T) {
 func TestASearchNeverPassesByLeavingOutEveryFault(t *testing.T) {
 	w := &world{bugs: []bug{partition}}
 	r := w.search(t, t.Context(), "split,bridge", entry(partition))
-	require.Equal(t, checker.Inconclusive, r.Report.Verdict)
+	require.Equal(t, record.Inconclusive, r.Report.Verdict)
 	require.LessOrEqual(t, r.took, 11*time.Minute+partition.after)
 	for _, s := range w.setups {
 		require.NotEmpty(t, s.Faults)
@@ -251,7 +251,7 @@ func TestASearchNeverPassesByLeavingOutEveryFault(t *testing.T) {
 func TestAnInterruptKeepsTheFailuresAndPreventsAPass(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	w := &world{bugs: []bug{unsynced}, also: func(cluster int) []checker.Reason {
+	w := &world{bugs: []bug{unsynced}, also: func(cluster int) []record.Reason {
 		if cluster == 3 {
 			interrupt()
 		}
@@ -259,7 +259,7 @@ func TestAnInterruptKeepsTheFailuresAndPreventsAPass(t *testing.T) {
 	}}
 	r := w.search(t, ctx, faults, entry(unsynced))
 	require.Len(t, r.Clusters, 3)
-	require.Equal(t, checker.Inconclusive, r.Report.Verdict)
+	require.Equal(t, record.Inconclusive, r.Report.Verdict)
 	require.Equal(t, []string{unsynced.signature}, signatures(r))
 }
 
@@ -325,7 +325,7 @@ func TestAControlFollowsTheVerdictIfItCanYieldAnEntry(t *testing.T) {
 		s.Announce = func(r Result, _ time.Duration) { order = append(order, string(r.Report.Verdict)) }
 		s.Run = func(context.Context, context.Context, runner.Setup, Member) (runner.Conclusion, error) {
 			order = append(order, "run")
-			c := concludedBy(checker.Reason{Verdict: checker.Violation})
+			c := concludedBy(record.Reason{Verdict: record.Violation})
 			c.Report.DistinctFailures = []checker.Failure{{Signature: "crash: a", Kind: record.AnomalyCorruptState,
 				Specific: specific, Suspects: []checker.Suspect{{ID: 1}}}}
 			return c, nil

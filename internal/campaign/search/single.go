@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/judge/clusters"
@@ -33,7 +32,7 @@ func (r *Result) publishSingle() {
 		return
 	}
 	r.Unwritten = errors.Join(r.Unwritten, rundir.WriteJSON(filepath.Join(r.Dir, FileClusters), r))
-	var scope *checker.Scope
+	var scope *record.Scope
 	doubts := run.Beside(decisive.record())
 	if !slices.ContainsFunc(r.Report.Reasons, failure.IsSymptom) {
 		scope = r.addedScope(run)
@@ -66,13 +65,13 @@ func (r Result) Dismissals() (all []string) {
 }
 
 // addedScope returns what the other clusters add to the scope of the first.
-func (r Result) addedScope(run clusters.Run) *checker.Scope {
-	first := cmp.Or(r.Report.Scope, new(checker.Scope))
-	added := &checker.Scope{UntestedClasses: first.UntestedClasses, SkippedChecks: first.SkippedChecks}
+func (r Result) addedScope(run clusters.Run) *record.Scope {
+	first := cmp.Or(r.Report.Scope, new(record.Scope))
+	added := &record.Scope{UntestedClasses: first.UntestedClasses, SkippedChecks: first.SkippedChecks}
 	var passed, limits []string
 	notes, known := r.Dismissals(), append(slices.Clone(first.Notes), runner.NoteAdditional)
 	for _, c := range run.Clusters[1:] {
-		if c.Report.Verdict != checker.Pass || c.Report.Scope == nil || len(c.Report.Scope.Injected) == 0 {
+		if c.Report.Verdict != record.Pass || c.Report.Scope == nil || len(c.Report.Scope.Injected) == 0 {
 			continue
 		}
 		own := *record.ScopeIn(c.Report.Scope, c.In)

@@ -87,7 +87,7 @@ func TestAnOptionalOperationAccountsForItsFailures(t *testing.T) {
 	s.System, s.Options.Workload = declaring{s.System}, "mvcc"
 	report := func(kind record.AnomalyKind, operation string) checker.Report {
 		return checker.Report{DistinctFailures: []checker.Failure{{Kind: kind}, {Kind: record.AnomalyLostWrite}},
-			Reasons: []checker.Reason{{Anomaly: &record.Anomaly{Kind: kind, Operation: operation}}}}
+			Reasons: []record.Reason{{Anomaly: &record.Anomaly{Kind: kind, Operation: operation}}}}
 	}
 	var u subsets
 	require.Len(t, u.learn(s, report(record.AnomalyWatchMissed, workload.WatchProgress)), 1)
@@ -117,7 +117,7 @@ func TestAnAnomalyOfSQLIsToleratedAtOnce(t *testing.T) {
 	planned := withMaintenance()
 	planned.Options.Workload = "sql"
 	a := newAvoidance(planned)
-	a.learn([]checker.Failure{{Verdict: checker.Violation, Kind: record.AnomalyIsolation, Signature: "objects: G2-item",
+	a.learn([]checker.Failure{{Verdict: record.Violation, Kind: record.AnomalyIsolation, Signature: "objects: G2-item",
 		Cause: "compact", Suspects: []checker.Suspect{{Fault: "compact+load", Cause: "compact"}}}})
 	_, avoided := a.setup(false)
 	require.Equal(t, "nothing", avoided)

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge/clusters"
 	"coup/internal/judge/failure"
 	"coup/internal/results/report"
@@ -36,23 +37,23 @@ func withWorkers(t *testing.T, run runFunc) Search {
 		Setup: runner.Setup{Options: o, Faults: all, System: inprocess.NewRegisters(), Observer: runner.Silent{}}}
 }
 
-func ending(s runner.Setup, reasons ...checker.Reason) runner.Conclusion {
-	r := checker.Report{Verdict: checker.Pass, Reasons: reasons, Scope: &checker.Scope{Injected: s.Options.Required,
+func ending(s runner.Setup, reasons ...record.Reason) runner.Conclusion {
+	r := checker.Report{Verdict: record.Pass, Reasons: reasons, Scope: &record.Scope{Injected: s.Options.Required,
 		Notes: []string{"Of all.", fmt.Sprintf("Of seed %d.", s.Options.Seed)}}}
 	for _, reason := range reasons {
-		r.Verdict = checker.Worst(r.Verdict, reason.Verdict)
+		r.Verdict = record.Worst(r.Verdict, reason.Verdict)
 	}
 	return runner.Conclusion{Report: r, Dir: filepath.Join(s.Options.Results, "runs", "run", fmt.Sprint(s.Options.Seed))}
 }
 
 var (
-	interrupted = checker.Reason{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: "Interrupted."}
-	crash       = checker.Failure{Signature: "crash: boom", Cause: failure.Kill, Verdict: checker.Violation,
+	interrupted = record.Reason{Verdict: record.Inconclusive, Checker: runner.NameRun, Text: "Interrupted."}
+	crash       = checker.Failure{Signature: "crash: boom", Cause: failure.Kill, Verdict: record.Violation,
 		Checker: checker.NameProcesses, Proof: []string{"boom"}, Suspects: []checker.Suspect{{Fault: "kill-node"}}}
 )
 
 func crashing(s runner.Setup) runner.Conclusion {
-	c := ending(s, checker.Reason{Verdict: crash.Verdict, Checker: crash.Checker, Text: crash.Proof[0]})
+	c := ending(s, record.Reason{Verdict: crash.Verdict, Checker: crash.Checker, Text: crash.Proof[0]})
 	c.Report.DistinctFailures = []checker.Failure{crash}
 	failure.Label(c.Report.DistinctFailures, s.KnownFailures())
 	return c
@@ -61,16 +62,16 @@ func crashing(s runner.Setup) runner.Conclusion {
 // Catches one worker's gap, error or silence that the passes of the others hide.
 func TestAPassNeedsEveryWorker(t *testing.T) {
 	for name, c := range map[string]struct {
-		reasons []checker.Reason
+		reasons []record.Reason
 		err     error
-		want    checker.Verdict
+		want    record.Verdict
 	}{
-		"all pass": {want: checker.Pass},
-		"a gap": {reasons: []checker.Reason{{Verdict: checker.Inconclusive, Checker: checker.NameCoverage}},
-			want: checker.Inconclusive},
-		"ungrouped":     {reasons: []checker.Reason{{Verdict: checker.Unavailable}}, want: checker.Unavailable},
-		"no verdict":    {err: errors.New("killed"), want: checker.Harness},
-		"never started": {err: errNotStarted, want: checker.Inconclusive},
+		"all pass": {want: record.Pass},
+		"a gap": {reasons: []record.Reason{{Verdict: record.Inconclusive, Checker: checker.NameCoverage}},
+			want: record.Inconclusive},
+		"ungrouped":     {reasons: []record.Reason{{Verdict: record.Unavailable}}, want: record.Unavailable},
+		"no verdict":    {err: errors.New("killed"), want: record.Harness},
+		"never started": {err: errNotStarted, want: record.Inconclusive},
 	} {
 		for _, keepGoing := range []bool{false, true} {
 			s := withWorkers(t, func(_, _ context.Context, s runner.Setup, _ Member) (runner.Conclusion, error) {
@@ -86,7 +87,7 @@ func TestAPassNeedsEveryWorker(t *testing.T) {
 			_, stored, err := rundir.LatestVerdict(s.Setup.Options.Results)
 			require.NoError(t, err, name)
 			require.Equal(t, c.want, stored.Verdict, name)
-			if c.want == checker.Pass {
+			if c.want == record.Pass {
 				require.ElementsMatch(t, s.Setup.Options.Required, stored.Scope.Injected)
 				require.Equal(t, []string{"Of all.", "Cluster 1: Of seed 10.", "Cluster 2: Of seed 11.", "Cluster 3: Of seed 12."},
 					stored.Scope.Notes)
@@ -98,11 +99,11 @@ func TestAPassNeedsEveryWorker(t *testing.T) {
 func TestAFailureEndsTheOtherWorkers(t *testing.T) {
 	for name, c := range map[string]struct {
 		confirmed, known bool
-		want             checker.Verdict
+		want             record.Verdict
 	}{
-		"a failure":       {true, false, checker.Violation},
-		"a known failure": {true, true, checker.Violation},
-		"a false sign":    {false, false, checker.Inconclusive},
+		"a failure":       {true, false, record.Violation},
+		"a known failure": {true, true, record.Violation},
+		"a false sign":    {false, false, record.Inconclusive},
 	} {
 		var others sync.WaitGroup
 		others.Add(2)
@@ -139,7 +140,7 @@ func TestAFailureEndsTheOtherWorkers(t *testing.T) {
 
 // Catches workers that do not learn from each other, and a worker whose required faults nobody has tested.
 func TestWorkersKeepGoing(t *testing.T) {
-	for short, want := range map[int]checker.Verdict{-1: checker.Pass, 1: checker.Inconclusive} {
+	for short, want := range map[int]record.Verdict{-1: record.Pass, 1: record.Inconclusive} {
 		var mu sync.Mutex
 		var now time.Time
 		var first sync.WaitGroup
@@ -167,7 +168,7 @@ func TestWorkersKeepGoing(t *testing.T) {
 			if slices.Contains(nemesis.Names(setup.Faults), "kill-node") {
 				return crashing(setup), nil
 			} else if setup.Options.Share.Worker == short {
-				return ending(setup, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameCoverage}), nil
+				return ending(setup, record.Reason{Verdict: record.Inconclusive, Checker: checker.NameCoverage}), nil
 			}
 			return ending(setup), nil
 		}
@@ -199,8 +200,8 @@ func TestMain(m *testing.M) {
 					return runner.Conclusion{}, &runner.OptionError{Option: "nodes", Problem: "too many"}
 				}
 				c := crashing(s)
-				c.Report.Reasons = append(c.Report.Reasons, checker.Reason{Verdict: checker.Violation, More: 2,
-					Text: "And 2 more of the same kind.", Omitted: make([]checker.Reason, 2)})
+				c.Report.Reasons = append(c.Report.Reasons, record.Reason{Verdict: record.Violation, More: 2,
+					Text: "And 2 more of the same kind.", Omitted: make([]record.Reason, 2)})
 				return c, nil
 			})
 	}

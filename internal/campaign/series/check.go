@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/results/rundir"
 )
 
@@ -17,11 +18,11 @@ func Check(dir string, check func(dir string) (checker.Report, error)) (r Report
 	if err := rundir.ReadBounded(filepath.Join(dir, FileReport), "runs", maxRuns, &r); err != nil {
 		return r, fmt.Errorf("%s: %w", FileReport, err)
 	}
-	r.Complete = r.Complete || r.Verdict == checker.Pass // earlier releases did not store it
+	r.Complete = r.Complete || r.Verdict == record.Pass // earlier releases did not store it
 	for i := range r.Runs {
 		run := &r.Runs[i]
 		kept, err := rundir.Latest(filepath.Join(dir, filepath.FromSlash(run.In), fmt.Sprint(run.Seed), "runs"))
-		if err != nil || run.Output != "" || run.Verdict == checker.Harness { // no check explains how its process ended
+		if err != nil || run.Output != "" || run.Verdict == record.Harness { // no check explains how its process ended
 			continue
 		}
 		checked, err := check(kept)

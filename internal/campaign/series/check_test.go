@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/results/rundir"
 )
 
@@ -17,13 +18,13 @@ func TestACheckJudgesTheKeptRunsAgain(t *testing.T) {
 	require.NoError(t, run.Close())
 	for _, c := range []struct {
 		complete  bool
-		now, want checker.Verdict
+		now, want record.Verdict
 	}{
-		{true, checker.Violation, checker.Violation}, {true, checker.Pass, checker.Pass},
-		{false, checker.Pass, checker.Inconclusive},
+		{true, record.Violation, record.Violation}, {true, record.Pass, record.Pass},
+		{false, record.Pass, record.Inconclusive},
 	} {
-		require.NoError(t, rundir.WriteJSON(filepath.Join(dir, FileReport), Report{Verdict: checker.Unavailable,
-			Complete: c.complete, Runs: []Run{{Seed: 1, Verdict: checker.Pass}, {Seed: 2, Verdict: checker.Unavailable}}}))
+		require.NoError(t, rundir.WriteJSON(filepath.Join(dir, FileReport), Report{Verdict: record.Unavailable,
+			Complete: c.complete, Runs: []Run{{Seed: 1, Verdict: record.Pass}, {Seed: 2, Verdict: record.Unavailable}}}))
 		r, err := Check(dir, func(string) (checker.Report, error) { return checker.Report{Verdict: c.now}, nil })
 		require.NoError(t, err)
 		require.Equal(t, c.want, r.Verdict)

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/plaintext"
 	"coup/internal/spec"
 )
@@ -34,7 +34,7 @@ func (s Series) Failed(runs string) (seeds []uint64, err error) {
 			continue
 		}
 		for _, run := range r.Runs {
-			if run.Verdict != checker.Pass {
+			if run.Verdict != record.Pass {
 				seeds = append(seeds, run.Seed)
 			}
 		}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/internal/results/answers"
 	"coup/internal/results/failurerecord"
 	"coup/internal/results/report"
@@ -24,7 +26,7 @@ const Unfinished = "The sweep has not finished: it is still running, or was kill
 func Info(environment string, first uint64, begun time.Time, options map[string]any) rundir.Info {
 	text, _ := json.Marshal(options) // strings and numbers cannot fail
 	info := rundir.Info{Name: "sweep", Seed: first, Command: os.Args, Environment: environment, Options: text,
-		Started: begun.UTC(), Timeline: checker.Timeline{End: time.Since(begun)},
+		Started: begun.UTC(), Timeline: record.Timeline{End: time.Since(begun)},
 		Versions: map[string]string{"coup": version.Self()}}
 	if options["system"] == nil {
 		info.Versions["raftnode"] = version.Self()
@@ -40,7 +42,7 @@ func (s Series) RunAndWrite(stopCtx, killCtx context.Context, about func() rundi
 		if afterRun != nil && len(r.Runs) > 0 {
 			afterRun(r)
 		}
-		if n := len(r.Runs); n > 0 && r.Runs[n-1].Verdict != checker.Pass { // for Failed, in case the sweep is killed
+		if n := len(r.Runs); n > 0 && r.Runs[n-1].Verdict != record.Pass { // for Failed, in case the sweep is killed
 			_ = rundir.WriteJSON(filepath.Join(s.Results, FileReport), r)
 		}
 		page := r.Page(about(), s.Results)
@@ -64,7 +66,7 @@ func (r Report) Page(about rundir.Info, dir string) report.Series {
 	}
 	for i, part := range r.Outcome().Parts {
 		run := r.Runs[i]
-		if run.Verdict == checker.Pass {
+		if run.Verdict == record.Pass {
 			continue
 		}
 		found := report.Finding{Name: part.Name, Verdict: part.Verdict, Reasons: part.Texts(),
@@ -79,7 +81,7 @@ func (r Report) Page(about rundir.Info, dir string) report.Series {
 
 // Answers returns the opening of the reports of a series whose directory is dir.
 func (r Report) Answers(dir string) answers.Answers {
-	all := checker.Report{Verdict: r.Verdict, Scope: r.Scope, Stats: checker.Stats{Invoked: r.Ops, OK: r.OK}}
+	all := checker.Report{Verdict: r.Verdict, Scope: r.Scope, Stats: stats.Stats{Invoked: r.Ops, OK: r.OK}}
 	for _, run := range r.Runs {
 		for _, f := range run.DistinctFailures {
 			f.In = report.Within(dir, filepath.Join(cmp.Or(run.Dir, dir), filepath.FromSlash(f.In)))

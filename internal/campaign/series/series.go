@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/internal/campaign"
 	"coup/internal/docgen"
 	"coup/internal/format"
@@ -51,8 +53,8 @@ type Series struct {
 // A Run is the result of one run.
 type Run struct {
 	Seed             uint64            `json:"seed"`
-	Verdict          checker.Verdict   `json:"verdict"`
-	Reasons          []checker.Reason  `json:"reasons"`
+	Verdict          record.Verdict    `json:"verdict"`
+	Reasons          []record.Reason   `json:"reasons"`
 	DistinctFailures []checker.Failure `json:"distinct_failures,omitempty"`
 	Took             time.Duration     `json:"took_ns"`
 	Ops              int               `json:"operations"`
@@ -65,28 +67,28 @@ type Run struct {
 	Output           string            `json:"output,omitempty"` // the output of a run that reached no verdict
 	Nodes            int               `json:"nodes,omitempty"`
 	workload         time.Duration
-	scope            *checker.Scope
+	scope            *record.Scope
 	kinds            map[string]int // proven faults, by type
 }
 
 // A Report is the result of all runs, stored as sweep.json.
 type Report struct {
-	Schema      int             `json:"schema"` // 1
-	Environment string          `json:"environment"`
-	System      string          `json:"system,omitempty"` // empty for raftnode
-	Settings    spec.Key        `json:"settings,omitempty"`
-	Verdict     checker.Verdict `json:"verdict"`
-	First       uint64          `json:"first"`
-	Took        time.Duration   `json:"took_ns"`
-	Running     time.Duration   `json:"running_ns"`  // sum over all runs, which may be concurrent
-	Workload    time.Duration   `json:"workload_ns"` // the part of Running spent under load
-	Ops         int             `json:"operations"`
-	OK          int             `json:"ok"`
-	Faults      map[string]int  `json:"faults"` // proven faults, by type
-	Skipped     int             `json:"skipped"`
-	Runs        []Run           `json:"runs"`
-	Scope       *checker.Scope  `json:"scope,omitempty"`    // what the runs covered together
-	Complete    bool            `json:"complete,omitempty"` // it was not interrupted, and lacks no shard
+	Schema      int            `json:"schema"` // 1
+	Environment string         `json:"environment"`
+	System      string         `json:"system,omitempty"` // empty for raftnode
+	Settings    spec.Key       `json:"settings,omitempty"`
+	Verdict     record.Verdict `json:"verdict"`
+	First       uint64         `json:"first"`
+	Took        time.Duration  `json:"took_ns"`
+	Running     time.Duration  `json:"running_ns"`  // sum over all runs, which may be concurrent
+	Workload    time.Duration  `json:"workload_ns"` // the part of Running spent under load
+	Ops         int            `json:"operations"`
+	OK          int            `json:"ok"`
+	Faults      map[string]int `json:"faults"` // proven faults, by type
+	Skipped     int            `json:"skipped"`
+	Runs        []Run          `json:"runs"`
+	Scope       *record.Scope  `json:"scope,omitempty"`    // what the runs covered together
+	Complete    bool           `json:"complete,omitempty"` // it was not interrupted, and lacks no shard
 }
 
 // Run executes the runs, Workers at a time, and calls onRun after each. If stopCtx is canceled, the runs in progress
@@ -103,7 +105,7 @@ func (s Series) Run(stopCtx, killCtx context.Context, onRun func(done int, r Run
 			s.SoFar(all)
 		}
 		onRun(len(all.Runs), r)
-		return r.Verdict == checker.Pass || s.KeepGoing
+		return r.Verdict == record.Pass || s.KeepGoing
 	})
 	slices.SortFunc(all.Runs, func(a, b Run) int { return cmp.Compare(a.Seed, b.Seed) })
 	all.Complete = stopCtx.Err() == nil
@@ -112,7 +114,7 @@ func (s Series) Run(stopCtx, killCtx context.Context, onRun func(done int, r Run
 }
 
 func (s Series) empty() Report {
-	return Report{Schema: 1, Environment: s.Environment, System: s.System, Verdict: checker.Inconclusive,
+	return Report{Schema: 1, Environment: s.Environment, System: s.System, Verdict: record.Inconclusive,
 		First: s.First, Faults: map[string]int{}, Runs: []Run{}, Settings: s.Settings}
 }
 
@@ -138,13 +140,13 @@ func (s Series) once(stopCtx, killCtx context.Context, seed uint64) Run {
 		run.Command = run.Command.With("known", s.KnownFile)
 	}
 	directory := filepath.Join(s.Results, fmt.Sprint(seed))
-	one := Run{Seed: seed, Verdict: checker.Pass, Reasons: []checker.Reason{}, Repeat: run.Options.Repeat,
+	one := Run{Seed: seed, Verdict: record.Pass, Reasons: []record.Reason{}, Repeat: run.Options.Repeat,
 		Nodes: run.Options.Nodes, Dir: directory, kinds: map[string]int{}}
 	child := process.Child{Program: s.Program, Arguments: run.Command.With("results", directory).Args(),
 		Limit: cmp.Or(s.Patience, 10*run.Options.Duration+30*time.Minute)}
 	ended := campaign.Run(stopCtx, killCtx, child, one.read)
 	if one.Took = ended.Took; ended.TimedOut { // its findings still count
-		ended.Problem = &checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameHarness,
+		ended.Problem = &record.Reason{Verdict: record.Inconclusive, Checker: checker.NameHarness,
 			Text: fmt.Sprintf("The run did not finish within %v.", one.Took.Round(time.Second))}
 	}
 	if p := ended.Problem; p != nil {
@@ -152,18 +154,18 @@ func (s Series) once(stopCtx, killCtx context.Context, seed uint64) Run {
 		one.Reasons = slices.Insert(one.Reasons, 0, *p)
 		one.Output = string(ended.Stdout) + string(ended.Stderr)
 	}
-	if one.Verdict == checker.Pass && os.RemoveAll(directory) == nil {
+	if one.Verdict == record.Pass && os.RemoveAll(directory) == nil {
 		one.Dir = ""
 	}
 	return one
 }
 
 // read is the campaign.Reader for a run whose results directory is r.Dir.
-func (r *Run) read(child process.Result) (checker.Verdict, error) {
+func (r *Run) read(child process.Result) (record.Verdict, error) {
 	dir, checked, err := rundir.LatestVerdict(r.Dir)
 	if err != nil {
-		if child.ExitCode == checker.Violation.ExitCode() {
-			r.Verdict = checker.Violation // it was reported, but not written
+		if child.ExitCode == record.Violation.ExitCode() {
+			r.Verdict = record.Violation // it was reported, but not written
 		}
 		return "", err
 	}
@@ -199,7 +201,7 @@ func (r Report) Outcome() outcome.Outcome {
 	var parts []outcome.Outcome
 	for _, run := range r.Runs {
 		checked := checker.Report{Verdict: run.Verdict, Reasons: run.Reasons, DistinctFailures: run.DistinctFailures,
-			Stats: checker.Stats{Invoked: run.Ops, OK: run.OK}}
+			Stats: stats.Stats{Invoked: run.Ops, OK: run.OK}}
 		parts = append(parts, outcome.Outcome{Report: checked, Kind: outcome.Run, Name: fmt.Sprint("seed ", run.Seed),
 			Dir: run.Dir, Seed: run.Seed, Took: run.Took})
 	}
@@ -207,13 +209,13 @@ func (r Report) Outcome() outcome.Outcome {
 	whole.Kind = outcome.Sweep
 	whole.Took = r.Took
 	whole.Scope = r.Scope
-	whole.Stats = checker.Stats{Invoked: r.Ops, OK: r.OK}
+	whole.Stats = stats.Stats{Invoked: r.Ops, OK: r.OK}
 	return whole
 }
 
 // Tally counts the runs by their verdicts.
 func (r Report) Tally() campaign.Tally {
-	return campaign.Count(r.Runs, func(run Run) checker.Verdict { return run.Verdict })
+	return campaign.Count(r.Runs, func(run Run) record.Verdict { return run.Verdict })
 }
 
 // Summary returns a one-line summary.
@@ -248,14 +250,14 @@ func (r Report) Write(path, command string) error {
 	fmt.Fprintf(&b, "%s, first seed %d: %s. Skipped faults: %d. %s.\n\n", r.Environment, r.First,
 		r.Summary(), r.Skipped, machine)
 	for _, run := range r.Runs {
-		if run.Verdict == checker.Pass {
+		if run.Verdict == record.Pass {
 			continue
 		}
 		fmt.Fprintf(&b, "- seed %d: %s.", run.Seed, run.Verdict)
 		for _, reason := range run.Reasons {
 			fmt.Fprintf(&b, " %s: %s", reason.Checker, reason.Text)
 		}
-		if run.Verdict != checker.Inconclusive { // an inconclusive run is not a false alarm
+		if run.Verdict != record.Inconclusive { // an inconclusive run is not a false alarm
 			fmt.Fprintf(&b, " `%s`", run.Repeat)
 		}
 		b.WriteString("\n")

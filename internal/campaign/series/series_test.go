@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/internal/spec"
@@ -19,12 +20,12 @@ import (
 
 // stand returns a fake coup binary that writes the files of a run with the given verdict, and exits with the given
 // code. With an empty verdict it writes nothing.
-func stand(t *testing.T, verdict checker.Verdict, code int) string {
+func stand(t *testing.T, verdict record.Verdict, code int) string {
 	dir := t.TempDir()
 	run := ""
 	if verdict != "" {
 		r, err := rundir.Create(filepath.Join(dir, "runs"), rundir.Info{Name: "stand", Started: time.Now(),
-			Timeline: checker.Timeline{Load: time.Second, Quiet: time.Minute}})
+			Timeline: record.Timeline{Load: time.Second, Quiet: time.Minute}})
 		require.NoError(t, err)
 		require.NoError(t, r.Close())
 		checked := checker.Report{Verdict: verdict, Faults: []checker.FaultCount{{Fault: "split", Installed: 3, Skipped: 1}}}
@@ -62,7 +63,7 @@ func TestHungRunDoesNotBlockTheSweep(t *testing.T) {
 	soFar := Report{}
 	s.SoFar = func(r Report) { soFar = r }
 	r := s.Run(t.Context(), t.Context(), func(int, Run) {})
-	require.Equal(t, checker.Inconclusive, r.Verdict)
+	require.Equal(t, record.Inconclusive, r.Verdict)
 	require.Contains(t, r.Runs[0].Reasons[0].Text, "did not finish")
 	require.Len(t, soFar.Runs, 1)
 }
@@ -72,17 +73,17 @@ func TestHungRunDoesNotBlockTheSweep(t *testing.T) {
 func TestSweepOfRealNodes(t *testing.T) {
 	for _, c := range []struct {
 		name    string
-		verdict checker.Verdict
+		verdict record.Verdict
 		code    int
-		want    checker.Verdict
+		want    record.Verdict
 		kept    bool
 	}{
-		{"pass", checker.Pass, 0, checker.Pass, false},
-		{"violation", checker.Violation, 1, checker.Violation, true},
-		{"inconclusive", checker.Inconclusive, 2, checker.Inconclusive, true},
-		{"a verdict that the exit code belies", checker.Pass, 1, checker.Harness, true},
-		{"a violation, and a suite that failed after it", checker.Violation, 255, checker.Violation, true},
-		{"no verdict", "", 0, checker.Harness, false},
+		{"pass", record.Pass, 0, record.Pass, false},
+		{"violation", record.Violation, 1, record.Violation, true},
+		{"inconclusive", record.Inconclusive, 2, record.Inconclusive, true},
+		{"a verdict that the exit code belies", record.Pass, 1, record.Harness, true},
+		{"a violation, and a suite that failed after it", record.Violation, 255, record.Violation, true},
+		{"no verdict", "", 0, record.Harness, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := fourRuns(t, stand(t, c.verdict, c.code))
@@ -96,7 +97,7 @@ func TestSweepOfRealNodes(t *testing.T) {
 				_, err := os.Stat(filepath.Join(s.Results, fmt.Sprint(run.Seed)))
 				require.Equal(t, c.kept, err == nil)
 			}
-			if c.want == checker.Pass {
+			if c.want == record.Pass {
 				require.Equal(t, 1600, r.OK)
 				require.Equal(t, map[string]int{"split": 12}, r.Faults)
 				require.Equal(t, 4*59*time.Second, r.Workload)
@@ -104,21 +105,21 @@ func TestSweepOfRealNodes(t *testing.T) {
 		})
 	}
 	// A sweep stops at the first failure unless KeepGoing is set, and an interrupted sweep is inconclusive.
-	s := fourRuns(t, stand(t, checker.Violation, 1))
+	s := fourRuns(t, stand(t, record.Violation, 1))
 	s.KeepGoing, s.Workers = false, 1
 	require.Len(t, s.Run(t.Context(), t.Context(), func(int, Run) {}).Runs, 1)
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
-	require.Equal(t, checker.Inconclusive, s.Run(over, t.Context(), func(int, Run) {}).Verdict)
+	require.Equal(t, record.Inconclusive, s.Run(over, t.Context(), func(int, Run) {}).Verdict)
 }
 
 // Catches a series whose verdict is simply that of its last run.
 func TestAWeakerVerdictHidesNoStrongerOne(t *testing.T) {
 	var shards []Report
-	for _, v := range []checker.Verdict{checker.Inconclusive, checker.Violation, checker.Unavailable, checker.Pass} {
+	for _, v := range []record.Verdict{record.Inconclusive, record.Violation, record.Unavailable, record.Pass} {
 		shards = append(shards, Report{Runs: []Run{{Verdict: v}}})
 	}
-	require.Equal(t, checker.Violation, Merge(shards, true).Verdict)
+	require.Equal(t, record.Violation, Merge(shards, true).Verdict)
 }
 
 // Catches a series that forgets the seeds that failed last time, takes them from another environment, or runs a seed
@@ -126,17 +127,17 @@ func TestAWeakerVerdictHidesNoStrongerOne(t *testing.T) {
 func TestFailedSeedsRunFirst(t *testing.T) {
 	runs := t.TempDir()
 	for i, r := range []Report{
-		{Environment: "netns", Runs: []Run{{Seed: 1, Verdict: checker.Violation}}},
-		{Environment: "netns", Runs: []Run{{Seed: 9, Verdict: checker.Inconclusive}, {Seed: 10, Verdict: checker.Pass},
-			{Seed: 40, Verdict: checker.Violation}}},
-		{Environment: "netns", System: "etcd", Runs: []Run{{Seed: 3, Verdict: checker.Violation}}},
-		{Environment: "docker", Runs: []Run{{Seed: 8, Verdict: checker.Harness}}},
+		{Environment: "netns", Runs: []Run{{Seed: 1, Verdict: record.Violation}}},
+		{Environment: "netns", Runs: []Run{{Seed: 9, Verdict: record.Inconclusive}, {Seed: 10, Verdict: record.Pass},
+			{Seed: 40, Verdict: record.Violation}}},
+		{Environment: "netns", System: "etcd", Runs: []Run{{Seed: 3, Verdict: record.Violation}}},
+		{Environment: "docker", Runs: []Run{{Seed: 8, Verdict: record.Harness}}},
 	} {
 		dir, err := rundir.CreateSeries(runs, "sweep", time.Unix(int64(i), 0))
 		require.NoError(t, err)
 		require.NoError(t, rundir.WriteJSON(filepath.Join(dir, FileReport), r))
 	}
-	s := fourRuns(t, stand(t, checker.Pass, 0))
+	s := fourRuns(t, stand(t, record.Pass, 0))
 	var err error
 	s.Again, err = Series{Environment: "netns"}.Failed(runs)
 	require.NoError(t, err)
@@ -158,7 +159,7 @@ func TestAnInterruptEndsTheRunsOfASweep(t *testing.T) {
 		if after == 0 {
 			s.once(stopCtx, t.Context(), 7)
 		} else {
-			require.NotEqual(t, checker.Pass, s.Run(stopCtx, t.Context(), func(int, Run) {}).Verdict)
+			require.NotEqual(t, record.Pass, s.Run(stopCtx, t.Context(), func(int, Run) {}).Verdict)
 		}
 		require.Less(t, time.Since(begun), 30*time.Second)
 		cancel()
@@ -173,7 +174,7 @@ func TestSeedsOfASystemTakeTurnsWithClusterSizes(t *testing.T) {
 }
 
 func TestAFailedSeedIsStoredBeforeTheSweepEnds(t *testing.T) {
-	runs, s := t.TempDir(), fourRuns(t, stand(t, checker.Violation, 1))
+	runs, s := t.TempDir(), fourRuns(t, stand(t, record.Violation, 1))
 	s.Results, s.Seeds = filepath.Join(runs, "sweep", "1"), 1
 	require.NoError(t, os.MkdirAll(s.Results, 0o755))
 	var seeds []uint64
@@ -184,7 +185,7 @@ func TestAFailedSeedIsStoredBeforeTheSweepEnds(t *testing.T) {
 }
 
 func TestTheReportsOfASweepHaveItsScopeAndVersion(t *testing.T) {
-	r, dir := Report{Verdict: checker.Pass, Scope: &checker.Scope{UntestedClasses: []string{"clock"}}}, t.TempDir()
+	r, dir := Report{Verdict: record.Pass, Scope: &record.Scope{UntestedClasses: []string{"clock"}}}, t.TempDir()
 	require.NoError(t, r.Page(Info("netns", 1, time.Now(), map[string]any{"system": "etcd"}), dir).Write(dir))
 	for name, want := range map[string]string{"report.html": "clock faults", "summary.md": "clock faults",
 		"junit.xml": "clock faults", "series.json": version.Number} {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/series"
 	"coup/internal/results/rundir"
 )
@@ -18,17 +19,17 @@ func TestACheckOfMergedShardsReadsTheirRuns(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, run.Close())
 	elsewhere := "/ci/results/runs/sweep/night/7/runs/run/" + filepath.Base(run.Dir())
-	for shards, want := range map[int]checker.Verdict{1: checker.Pass, 2: checker.Inconclusive} {
+	for shards, want := range map[int]record.Verdict{1: record.Pass, 2: record.Inconclusive} {
 		all := []Record{{Shard: Shard{1, shards}, Ended: true, results: downloaded,
-			Series: &series.Report{Runs: []series.Run{{Seed: 7, Verdict: checker.Violation, Dir: elsewhere}}}}}
+			Series: &series.Report{Runs: []series.Run{{Seed: 7, Verdict: record.Violation, Dir: elsewhere}}}}}
 		merged, _ := MergeSeries(all)
-		require.Equal(t, checker.Violation, merged.Verdict)
+		require.Equal(t, record.Violation, merged.Verdict)
 		require.NoError(t, WriteSeries(all, merged, results))
 		dir, err := rundir.Latest(filepath.Join(results, "runs"))
 		require.NoError(t, err)
 		checked, err := series.Check(dir, func(kept string) (checker.Report, error) {
 			require.FileExists(t, filepath.Join(kept, rundir.FileInfo))
-			return checker.Report{Verdict: checker.Pass}, nil
+			return checker.Report{Verdict: record.Pass}, nil
 		})
 		require.NoError(t, err)
 		require.Equal(t, want, checked.Verdict)

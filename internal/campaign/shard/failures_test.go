@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/batch"
 	"coup/internal/results/failurerecord"
 )
@@ -17,8 +17,8 @@ func TestAMergeCountsEachShardOnce(t *testing.T) {
 	for range 2 {
 		r := Record{Began: time.Now(), results: t.TempDir()}
 		r.Test = failurerecord.NewTest(failurerecord.Subject{System: failurerecord.System{Name: "store"}}, r.Began, "")
-		r.Test.AddSimulation(checker.Violation,
-			[]failurerecord.Seed{{Verdict: checker.Violation, Check: "I4", Command: []string{"sweep"}}})
+		r.Test.AddSimulation(record.Violation,
+			[]failurerecord.Seed{{Verdict: record.Violation, Check: "I4", Command: []string{"sweep"}}})
 		require.NoError(t, failurerecord.Update(r.results, func(record *failurerecord.Record) { record.Observe(r.Test) }))
 		all = append(all, r)
 	}
@@ -37,7 +37,7 @@ func TestAFixNeedsTheCellsOfAllShards(t *testing.T) {
 	failing := func(at time.Time) *failurerecord.Test {
 		test := failurerecord.NewTest(subject, at, "")
 		test.At = at
-		test.AddSimulation(checker.Violation, []failurerecord.Seed{{Verdict: checker.Violation, Check: "I4"}})
+		test.AddSimulation(record.Violation, []failurerecord.Seed{{Verdict: record.Violation, Check: "I4"}})
 		return test
 	}
 	for name, c := range map[string]struct {

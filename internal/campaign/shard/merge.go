@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/series"
 	"coup/internal/judge/outcome"
@@ -19,7 +19,7 @@ import (
 
 // Verdict returns the verdict of a round, given the verdict of the results that its shards have recorded. A missing
 // shard prevents a pass.
-func Verdict(all []Record, recorded checker.Verdict) checker.Verdict {
+func Verdict(all []Record, recorded record.Verdict) record.Verdict {
 	return outcome.Combine(len(Missing(all)) == 0, outcome.Of("", recorded)).Verdict
 }
 

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/series"
 	"coup/internal/format"
@@ -194,7 +194,7 @@ func rank(r Record) int {
 
 // failed reports whether the shard found a failure of the system under test.
 func (r Record) failed() bool {
-	verdict := checker.Pass
+	verdict := record.Pass
 	var simulated struct {
 		Failed int `json:"failed"`
 	}
@@ -206,7 +206,7 @@ func (r Record) failed() bool {
 	case r.Cells != nil:
 		verdict = r.Cells.Verdict
 	}
-	return verdict == checker.Violation || verdict == checker.Unavailable
+	return verdict == record.Violation || verdict == record.Unavailable
 }
 
 // Missing returns the shards that have no complete record.

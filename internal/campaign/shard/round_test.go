@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/batch"
 )
 
@@ -63,7 +63,7 @@ func TestEachNightIsARoundOfItsOwn(t *testing.T) {
 // Catches a failure that is lost because its shard ran again, and a corrupt record that hides all others.
 func TestFailureSurvivesARerunOfItsShard(t *testing.T) {
 	results := t.TempDir()
-	for i, verdict := range []checker.Verdict{checker.Violation, checker.Pass} {
+	for i, verdict := range []record.Verdict{record.Violation, record.Pass} {
 		r := Record{Shard: Shard{1, 2}, Command: []string{"batch"}, Began: time.Now().Add(time.Duration(i) * time.Second)}
 		require.NoError(t, r.Begin(results, func(string) string { return "8" }))
 		r.Ended, r.Cells = true, &batch.Report{Verdict: verdict}
@@ -74,7 +74,7 @@ func TestFailureSurvivesARerunOfItsShard(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, all, 1)
 	require.Equal(t, 2, all[0].Times)
-	require.Equal(t, checker.Violation, all[0].Cells.Verdict)
+	require.Equal(t, record.Violation, all[0].Cells.Verdict)
 	require.Equal(t, []Shard{{2, 2}}, Missing(all))
 	require.Len(t, left, 1)
 	require.Contains(t, left[0], "batch-2-of-2.json")

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge/age"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
@@ -58,7 +58,7 @@ func (k *soaking) replayWindows(ctx, killCtx context.Context) error {
 	if doubt := k.Replay.Doubt(last.Dir); doubt != "" {
 		k.doubt(doubt)
 	}
-	if last.Verdict == checker.Pass { // other windows cannot make up for its coverage gaps
+	if last.Verdict == record.Pass { // other windows cannot make up for its coverage gaps
 		k.problems = append(k.problems, last.Report.Reasons...)
 	}
 	return nil
@@ -66,7 +66,7 @@ func (k *soaking) replayWindows(ctx, killCtx context.Context) error {
 
 // doubt makes the soak inconclusive, and ends it.
 func (k *soaking) doubt(text string) {
-	k.problems = append(k.problems, checker.Reason{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: text})
+	k.problems = append(k.problems, record.Reason{Verdict: record.Inconclusive, Checker: runner.NameRun, Text: text})
 }
 
 // placeOfWindow returns what the next window records about the soak.

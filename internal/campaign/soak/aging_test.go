@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/campaign/replay"
@@ -56,7 +58,7 @@ func TestAFailureOfAnOldCluster(t *testing.T) {
 	t.Parallel()
 	failed, err := inProcessSoak(t, true).Run(t.Context(), t.Context())
 	require.NoError(t, err)
-	require.Equal(t, checker.Violation, failed.Verdict)
+	require.Equal(t, record.Violation, failed.Verdict)
 	window := failed.Windows[2]
 	recording, err := replay.Load(window.Dir)
 	require.NoError(t, err)
@@ -84,19 +86,19 @@ func TestAFailureOfAnOldCluster(t *testing.T) {
 	t.Run("recurs, and ends the replay", func(t *testing.T) {
 		t.Parallel()
 		report := again(t, true, age.Age{Time: time.Hour})
-		require.Equal(t, checker.Violation, report.Verdict)
+		require.Equal(t, record.Violation, report.Verdict)
 		require.Len(t, report.Windows, 3)
 	})
 	t.Run("is gone from a fixed program", func(t *testing.T) {
 		t.Parallel()
 		report := again(t, false, recording.Age)
-		require.Equal(t, checker.Pass, report.Verdict, "%v", report.Reasons)
+		require.Equal(t, record.Pass, report.Verdict, "%v", report.Reasons)
 		require.Empty(t, report.Age.Lacks(recording.Age))
 	})
 	t.Run("stays open if the age is out of reach", func(t *testing.T) {
 		t.Parallel()
 		report := again(t, false, age.Age{Term: 41})
-		require.Equal(t, checker.Inconclusive, report.Verdict)
+		require.Equal(t, record.Inconclusive, report.Verdict)
 		require.Contains(t, report.Reasons[0].Text, "too young, with 0 of 41 terms")
 	})
 	t.Run("stays open if its soak did not record the age", func(t *testing.T) {
@@ -135,7 +137,7 @@ func (l *progressLog) Progress(p runner.Progress) { l.all = append(l.all, p) }
 func TestProgressCoversTheWholeSoak(t *testing.T) {
 	k := &soaking{report: newReport(t.TempDir())}
 	k.Options.Duration, k.report.Tested = time.Hour, 10*time.Minute
-	k.total.add(1, checker.Report{Stats: checker.Stats{Ops: []checker.OpStats{{F: history.Read, OK: 100, Fail: 3}}}}, 0)
+	k.total.add(1, checker.Report{Stats: stats.Stats{Ops: []stats.OpStats{{F: history.Read, OK: 100, Fail: 3}}}}, 0)
 	var log progressLog
 	(&heartbeat{Observer: &log, soak: k}).Progress(runner.Progress{Now: time.Minute, Left: time.Second, OK: 5})
 	require.Equal(t, []runner.Progress{{Now: time.Minute, Left: 49 * time.Minute, OK: 105, Fail: 3}}, log.all)

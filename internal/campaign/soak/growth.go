@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	facts "coup/checker/record"
 	"coup/history"
 	"coup/internal/checker/growth"
@@ -21,7 +22,7 @@ import (
 
 // addWindow adds the timings of a window, whose clock was zero at the soak time since. It returns the log so far, and
 // the latest memory.
-func (m *meter) addWindow(run runner.SessionRun, e checker.Evidence, o runner.Options,
+func (m *meter) addWindow(run runner.SessionRun, e record.Evidence, o runner.Options,
 	since time.Duration) (growth.Log, Memory) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -44,8 +45,8 @@ func (m *meter) addWindow(run runner.SessionRun, e checker.Evidence, o runner.Op
 }
 
 // startTime returns how long a node took to respond after its process began. ok is false if the run has not seen that.
-func startTime(e checker.Evidence, node string, began time.Duration) (took time.Duration, ok bool) {
-	first := checker.Never
+func startTime(e record.Evidence, node string, began time.Duration) (took time.Duration, ok bool) {
+	first := record.Never
 	for _, o := range e.Observations {
 		if o.Node == node && o.Error == "" && o.Asked >= began {
 			first = min(first, o.Time)
@@ -56,11 +57,11 @@ func startTime(e checker.Evidence, node string, began time.Duration) (took time.
 			first = min(first, i.At)
 		}
 	}
-	return first - began, began > 0 && first != checker.Never && !ended(e, node, checker.Span{From: began, To: first})
+	return first - began, began > 0 && first != record.Never && !ended(e, node, record.Span{From: began, To: first})
 }
 
 // ended reports whether a node's process exited or was killed within a span. A later response comes from another one.
-func ended(e checker.Evidence, node string, span checker.Span) bool {
+func ended(e record.Evidence, node string, span record.Span) bool {
 	within := func(at time.Duration) bool { return at > span.From && at < span.To }
 	exited := func(i facts.Incident) bool { return i.Exit != nil && i.Node == node && within(i.At) }
 	killed := func(a actions.Action) bool { return slices.Contains(a.Killed, node) && within(a.From) }
@@ -68,7 +69,7 @@ func ended(e checker.Evidence, node string, span checker.Span) bool {
 }
 
 // latencies returns the median latency of the workload's successful operations, for each second in which some began.
-func latencies(e checker.Evidence) map[time.Duration]time.Duration {
+func latencies(e record.Evidence) map[time.Duration]time.Duration {
 	load, took := facts.LoadPhase(e), map[time.Duration][]time.Duration{}
 	for i := range e.Ops {
 		if op := &e.Ops[i]; op.Outcome == history.OK && op.Invoke >= load.From && op.Invoke < load.To {
@@ -159,8 +160,8 @@ func (k *soaking) checkGrowth(ctx context.Context, dir string, checked checker.R
 			continue
 		}
 		failed = true
-		err := rundir.AddFinding(dir, checker.Reason{Verdict: checker.Violation, Checker: growth.Name,
-			Anomaly: &checker.Anomaly{Kind: growth.Name, Message: t.Metric.Name() + " keeps growing"},
+		err := rundir.AddFinding(dir, record.Reason{Verdict: record.Violation, Checker: growth.Name,
+			Anomaly: &record.Anomaly{Kind: growth.Name, Message: t.Metric.Name() + " keeps growing"},
 			Text:    fmt.Sprintf("The %v. The system allows it to grow by %s.", t, t.Metric.Format(limit))})
 		if err != nil {
 			return checked, err

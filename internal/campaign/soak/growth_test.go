@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/campaign/replay"
@@ -79,11 +80,11 @@ func TestATrendIsOnlyNamedDuringTheWarmUp(t *testing.T) {
 func TestATrendAboveItsLimitFailsTheSoak(t *testing.T) {
 	t.Parallel()
 	report := soakSwelling(t, 1<<20, true)
-	require.Equal(t, checker.Violation, report.Verdict)
+	require.Equal(t, record.Violation, report.Verdict)
 	require.Equal(t, "growth: data size keeps growing", report.DistinctFailures[0].Signature)
 	checked, err := Check(t.Context(), report.Dir)
 	require.NoError(t, err)
-	require.Equal(t, checker.Violation, checked.Verdict)
+	require.Equal(t, record.Violation, checked.Verdict)
 	failures, err := replay.Failures(t.Context(), report.Windows[len(report.Windows)-1].Dir)
 	require.NoError(t, err)
 	require.Equal(t, report.DistinctFailures[0].Signature, failures[0].Signature)
@@ -110,7 +111,7 @@ func TestAResumedSoakForgetsTheTrendsOfAWarmUp(t *testing.T) {
 }
 
 func TestStartTime(t *testing.T) {
-	e := checker.Evidence{Observations: []checker.Observation{{Node: "n1", Asked: 1, Time: 2},
+	e := record.Evidence{Observations: []record.Observation{{Node: "n1", Asked: 1, Time: 2},
 		{Node: "n1", Asked: 12, Time: 13, Error: "refused"}, {Node: "n2", Asked: 14, Time: 15},
 		{Node: "n1", Asked: 20, Time: 21}, {Node: "n1", Asked: 30, Time: 31}}}
 	for began, want := range map[time.Duration]time.Duration{10: 11, -5: 0, 40: 0} {
@@ -118,7 +119,7 @@ func TestStartTime(t *testing.T) {
 		require.Equal(t, want > 0, ok)
 		require.True(t, !ok || took == want, took)
 	}
-	e.Faults = []checker.Fault{{Attempt: checker.Installed, From: 15, Killed: []string{"n1"}}}
+	e.Faults = []record.Fault{{Attempt: record.Installed, From: 15, Killed: []string{"n1"}}}
 	_, ok := startTime(e, "n1", 10)
 	require.False(t, ok, "the response came from the next process")
 }
@@ -137,7 +138,7 @@ func TestOnlyAProblemKeepsTheData(t *testing.T) {
 	k := &soaking{report: newReport(t.TempDir())}
 	k.checkWhole(true)
 	require.False(t, k.needsData())
-	k.addReason(checker.Inconclusive, checker.NameProcesses, "n1 exited.")
+	k.addReason(record.Inconclusive, checker.NameProcesses, "n1 exited.")
 	require.True(t, k.needsData())
 
 	data := filepath.Join(k.report.Dir, "nodes", "n1", "data")

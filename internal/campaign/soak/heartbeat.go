@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
@@ -61,7 +61,7 @@ func (k *soaking) timeLeft(inWindow time.Duration) time.Duration {
 		rest := *k.Replay
 		rest.Age.Time = max(k.Window, rest.Age.Time-k.report.Age.Time)
 		return max(0, rest.Estimate(k.Window)-inWindow)
-	case k.report.Verdict == checker.Pass:
+	case k.report.Verdict == record.Pass:
 		return max(0, k.left()-inWindow)
 	}
 	return max(0, k.left())

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -35,7 +35,7 @@ const maxIDs = 100_000
 
 // add remembers the ID that e returned in a window whose clock was zero at the soak time clock. If an earlier window
 // returned the same ID, add returns both responses.
-func (m *idMemory) add(e history.Event, window int, clock time.Duration) (repeated checker.Look, ok bool) {
+func (m *idMemory) add(e history.Event, window int, clock time.Duration) (repeated record.Look, ok bool) {
 	if m.Key != e.Key {
 		*m = idMemory{Key: e.Key}
 	}
@@ -59,7 +59,7 @@ func (m *idMemory) add(e history.Event, window int, clock time.Duration) (repeat
 	g := m.IDs[at]
 	first := history.Event{Time: g.Time, Process: g.Process, Type: history.OK, F: e.F, Key: e.Key, Value: e.Value}
 	// A repetition within one window is in that window's history.
-	return checker.Look{Stored: checker.Stored{Read: first, Run: g.Window}, Again: e, Clock: clock}, g.Window != window
+	return record.Look{Stored: record.Stored{Read: first, Run: g.Window}, Again: e, Clock: clock}, g.Window != window
 }
 
 // thin reduces the IDs before the latest half to a sample that leaves a quarter of the memory free.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/run/runner"
@@ -66,7 +66,7 @@ func (s *sequences) Do(_ context.Context, op workload.Op) history.Event {
 
 // Catches a soak that does not compare the IDs of different windows, and one that accuses a sequence per key.
 func TestIDsAreUniqueAcrossWindows(t *testing.T) {
-	for _, want := range []checker.Verdict{checker.Pass, checker.Violation} {
+	for _, want := range []record.Verdict{record.Pass, record.Violation} {
 		t.Run(string(want), func(t *testing.T) {
 			t.Parallel()
 			ctx, interrupt := context.WithCancel(t.Context())
@@ -80,14 +80,14 @@ func TestIDsAreUniqueAcrossWindows(t *testing.T) {
 				WindowEnded: func(w Window) {
 					if w.Number == 2 {
 						interrupt()
-					} else if want == checker.Violation {
+					} else if want == record.Violation {
 						clear(store.last)
 					}
 				},
 			}.Run(ctx, t.Context())
 			require.NoError(t, err)
 			require.Equal(t, want, report.Windows[1].Verdict, "%v", report.Reasons)
-			if want == checker.Violation {
+			if want == record.Violation {
 				require.Contains(t, report.Reasons[0].Text, "had received the same ID in window 1")
 				again, err := Check(t.Context(), report.Dir)
 				require.NoError(t, err)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/checker/doubt"
 	"coup/internal/checker/growth"
 	"coup/internal/format"
@@ -23,7 +23,7 @@ func (k *soaking) leaks() []growth.Trend {
 // may then fill up. All of that time is used, since asking after each window would let noise hide a leak.
 func (k *soaking) extendForLeaks() {
 	leaks := k.leaks()
-	if k.extension > 0 || k.left() > 0 || k.report.Verdict != checker.Pass || len(leaks) == 0 {
+	if k.extension > 0 || k.left() > 0 || k.report.Verdict != record.Pass || len(leaks) == 0 {
 		return
 	}
 	more := min(k.Options.Duration, warmUpTime)
@@ -42,9 +42,9 @@ func (k *soaking) watchesProcesses() bool {
 }
 
 // growthDoubts returns why the measurements of a soak that has run to its end do not allow a pass.
-func (k *soaking) growthDoubts() (reasons []checker.Reason) {
+func (k *soaking) growthDoubts() (reasons []record.Reason) {
 	add := func(rule, waiver, text string, arguments ...any) {
-		reasons = append(reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: growth.Name, Doubt: rule,
+		reasons = append(reasons, record.Reason{Verdict: record.Inconclusive, Checker: growth.Name, Doubt: rule,
 			Waiver: waiver, Text: fmt.Sprintf(text, arguments...)})
 	}
 	for _, t := range k.leaks() {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/checker/doubt"
 	"coup/internal/checker/growth"
 	"coup/internal/results/report"
@@ -30,7 +30,7 @@ func TestALeakDoesNotPass(t *testing.T) {
 	checked, err := Check(t.Context(), ended.Dir)
 	require.NoError(t, err)
 	for _, r := range []Report{ended, checked} {
-		require.Equal(t, checker.Inconclusive, r.Verdict)
+		require.Equal(t, record.Inconclusive, r.Verdict)
 		require.Len(t, r.Reasons, 1)
 		require.Contains(t, r.Reasons[0].Waiver, "`files = 200` under `[max_growth]`")
 	}
@@ -62,7 +62,7 @@ func TestADeclaredLimitMustBeChecked(t *testing.T) {
 	s.System, s.Options.Duration = declared, time.Millisecond
 	ended, err := s.Run(t.Context(), t.Context())
 	require.NoError(t, err)
-	require.Equal(t, checker.Inconclusive, ended.Verdict)
+	require.Equal(t, record.Inconclusive, ended.Verdict)
 	require.Equal(t, doubt.UncheckedLimit, ended.Reasons[0].Doubt)
 	require.Contains(t, ended.Reasons[0].Waiver, "remove `data` from `[max_growth]`")
 

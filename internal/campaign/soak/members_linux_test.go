@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/netns"
 	"coup/internal/run/runner"
@@ -90,7 +90,7 @@ func TestASoakOutlasts500MembersInNamespaces(t *testing.T) {
 			}},
 		Window: time.Second,
 		WindowEnded: func(w Window) {
-			require.Equal(t, checker.Pass, w.Verdict, "%v", w.Report.Reasons)
+			require.Equal(t, record.Pass, w.Verdict, "%v", w.Report.Reasons)
 			if used = append(used, usage(t, o.Results, data)); len(added) == members {
 				interrupt()
 				return

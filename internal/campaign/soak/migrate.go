@@ -5,12 +5,13 @@ import (
 	"slices"
 
 	"coup/checker"
+	"coup/checker/record"
 	facts "coup/checker/record"
 )
 
 // migrate adds what a record of schema 1 lacks. Its reasons have no Gap, so this is the one place that reads their
 // sentences, which can no longer change.
-func (r *record) migrate() {
+func (r *soakFile) migrate() {
 	if r.Schema > 1 {
 		return
 	}
@@ -29,10 +30,10 @@ var (
 	formerFailure = regexp.MustCompile(`, was not proven active: | ever changed anything`)
 )
 
-func markFormerGaps(reasons []checker.Reason, holes []string) {
+func markFormerGaps(reasons []record.Reason, holes []string) {
 	for i, r := range reasons {
 		switch {
-		case r.Verdict != checker.Inconclusive || formerFailure.MatchString(r.Text):
+		case r.Verdict != record.Inconclusive || formerFailure.MatchString(r.Text):
 		case r.Checker == checker.NameCoverage && (r.More > 0 || slices.Contains(holes, r.Text)):
 			reasons[i].Gap = facts.GapCoverage
 		case formerUnfinished.MatchString(r.Text):

@@ -3,7 +3,8 @@ package soak
 import (
 	"fmt"
 
-	"coup/checker"
+	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/internal/judge/outcome"
 )
 
@@ -14,7 +15,7 @@ func (s Report) Outcome() outcome.Outcome {
 	for _, w := range s.Windows {
 		part := outcome.Of(fmt.Sprint("window ", w.Number), w.Verdict)
 		part.Dir = w.Dir
-		part.Accepted = w.Cut && w.Verdict == checker.Inconclusive // its time was made up for
+		part.Accepted = w.Cut && w.Verdict == record.Inconclusive // its time was made up for
 		parts = append(parts, part)
 	}
 	whole := outcome.Combine(true, append(parts, outcome.OfReasons("all windows", s.Reasons))...)
@@ -23,7 +24,7 @@ func (s Report) Outcome() outcome.Outcome {
 	whole.Took = s.Took
 	whole.Reasons = s.Reasons
 	whole.DistinctFailures = s.DistinctFailures
-	whole.Stats = checker.Stats{Invoked: s.Ops, OK: s.OK}
+	whole.Stats = stats.Stats{Invoked: s.Ops, OK: s.OK}
 	whole.Coverage.Rows = s.Coverage
 	return whole
 }

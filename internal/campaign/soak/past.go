@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/model"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/plaintext"
 	"coup/internal/results/rundir"
@@ -28,7 +30,7 @@ type past struct {
 }
 
 type remembered struct {
-	checker.Stored
+	record.Stored
 	Looks int `json:"looks"` // how many times it has been read again
 }
 
@@ -36,7 +38,7 @@ type remembered struct {
 const maxRemembered = 20_000
 
 // due returns the places to read again at the end of a window. For the last window, that is all of them.
-func (p *past) due(window int, last bool) (due []checker.Stored) {
+func (p *past) due(window int, last bool) (due []record.Stored) {
 	for _, r := range p.Places {
 		if last || r.Run+1<<r.Looks <= window {
 			due = append(due, r.Stored)
@@ -47,8 +49,8 @@ func (p *past) due(window int, last bool) (due []checker.Stored) {
 
 // addWindow adds the results of a window's final reads, and updates the earlier places that the window read again. For
 // the other places it counts the faults that they have been through since their last read.
-func (p *past) addWindow(window int, back *rereader, evidence checker.Evidence) {
-	again := make(map[place]*checker.Look)
+func (p *past) addWindow(window int, back *rereader, evidence record.Evidence) {
+	again := make(map[place]*record.Look)
 	for i := range evidence.Looks {
 		again[placeOf(evidence.Looks[i].Again)] = &evidence.Looks[i]
 	}
@@ -64,7 +66,7 @@ func (p *past) addWindow(window int, back *rereader, evidence checker.Evidence) 
 			continue
 		}
 		for _, f := range evidence.Faults {
-			if f.Attempt == checker.Installed {
+			if f.Attempt == record.Installed {
 				if r.Faults == nil {
 					r.Faults = make(map[string]int)
 				}
@@ -72,15 +74,15 @@ func (p *past) addWindow(window int, back *rereader, evidence checker.Evidence) 
 			}
 		}
 	}
-	for _, s := range checker.LeftBehind(back.read, evidence.Ops, window, back.clock) {
+	for _, s := range model.LeftBehind(back.read, evidence.Ops, window, back.clock) {
 		p.Places = append(p.Places, remembered{Stored: s})
 	}
 	p.thin(maxRemembered)
 }
 
 // annotate prepares the places of the latest window for a loss that the guarantee allows.
-func (p *past) annotate(window int, evidence checker.Evidence, o checker.Options, clock time.Duration) {
-	var own []*checker.Stored
+func (p *past) annotate(window int, evidence record.Evidence, o checker.Options, clock time.Duration) {
+	var own []*record.Stored
 	for i := range p.Places {
 		if r := &p.Places[i]; r.Run == window {
 			own = append(own, &r.Stored)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/run/runner"
@@ -19,12 +19,12 @@ import (
 
 // Catches data that is read again too seldom, or in every window.
 func TestPlacesAreDueAtGrowingIntervals(t *testing.T) {
-	p := &past{Places: []remembered{{Stored: checker.Stored{Run: 1, Read: history.Event{F: history.Read, Key: "k"}}}}}
+	p := &past{Places: []remembered{{Stored: record.Stored{Run: 1, Read: history.Event{F: history.Read, Key: "k"}}}}}
 	var reread []int
 	for n := 2; n <= 20; n++ {
 		for _, s := range p.due(n, false) {
 			reread = append(reread, n)
-			p.addWindow(n, new(rereader), checker.Evidence{Looks: []checker.Look{{Stored: s, Again: s.Read}}})
+			p.addWindow(n, new(rereader), record.Evidence{Looks: []record.Look{{Stored: s, Again: s.Read}}})
 		}
 	}
 	require.Equal(t, []int{2, 3, 5, 9, 17}, reread)
@@ -36,15 +36,15 @@ func TestRememberedPlacesAreBoundedAndSpanTheSoak(t *testing.T) {
 	p := &past{}
 	most, reads, windows, keys := 0, 0, 64, 1000
 	for n := 1; n <= windows; n++ {
-		due, looks := p.due(n, false), []checker.Look(nil)
+		due, looks := p.due(n, false), []record.Look(nil)
 		for _, s := range due {
-			looks = append(looks, checker.Look{Stored: s, Again: s.Read})
+			looks = append(looks, record.Look{Stored: s, Again: s.Read})
 		}
 		back := &rereader{}
 		for key := range keys {
-			back.read = append(back.read, checker.Stored{Read: history.Event{F: history.Read, Key: fmt.Sprint(n, "-", key)}})
+			back.read = append(back.read, record.Stored{Read: history.Event{F: history.Read, Key: fmt.Sprint(n, "-", key)}})
 		}
-		p.addWindow(n, back, checker.Evidence{Looks: looks})
+		p.addWindow(n, back, record.Evidence{Looks: looks})
 		most, reads = max(most, len(p.Places)), max(reads, len(due))
 	}
 	require.LessOrEqual(t, most, maxRemembered)
@@ -89,7 +89,7 @@ func TestEveryWorkloadIsReadAgain(t *testing.T) {
 			require.NotEmpty(t, due)
 			second := &rereader{due: due}
 			second.Watch(load.Final(o))
-			again := second.Reread(o, func(checker.Look) { seen++ })
+			again := second.Reread(o, func(record.Look) { seen++ })
 			require.Equal(t, len(due), read(again))
 			require.Equal(t, len(due), seen)
 		})
@@ -104,7 +104,7 @@ func TestAResumedSoakRereadsEarlierData(t *testing.T) {
 	k.System = running
 	require.NoError(t, k.loadPast(), "an earlier version wrote none")
 	require.Empty(t, k.past.Places)
-	k.past.Places = []remembered{{Stored: checker.Stored{Run: 1,
+	k.past.Places = []remembered{{Stored: record.Stored{Run: 1,
 		Read: history.Event{Process: 3, Type: history.OK, F: history.Read, Key: "w1-1", Value: history.Int(4)}}, Looks: 2}}
 	require.NoError(t, k.savePast())
 	for want, system := range []systems.System{raftnode.System{}, running} {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/cluster/pinned"
 	"coup/internal/results/rundir"
 	"coup/systems"
@@ -30,13 +31,13 @@ func (k *soaking) programFiles() (paths []string) {
 
 // checkProgram notes the files of the program that have changed. It ends the soak if a node may have run one of them.
 // Only nodes in namespaces run the files of this machine.
-func (k *soaking) checkProgram(scope *checker.Scope) {
+func (k *soaking) checkProgram(scope *record.Scope) {
 	for _, path := range k.program.Changed() {
 		if k.info.Environment != "netns" || k.program.Replaces(path) {
 			scope.Note(path + " was changed during the soak. The nodes kept running the earlier version.")
 			continue
 		}
-		k.problems = append(k.problems, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameRun,
+		k.problems = append(k.problems, record.Reason{Verdict: record.Inconclusive, Checker: checker.NameRun,
 			Text: path + " was changed during the soak, and the nodes may have run the new version. Start a new soak."})
 	}
 }

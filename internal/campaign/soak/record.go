@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/judge"
 	"coup/internal/plaintext"
@@ -26,8 +27,8 @@ import (
 // recordSchema is the version of the records. Version 2 added Reason.Gap, the tested time and the remainders.
 const recordSchema = 2
 
-// A record is one line of rundir.FileWindows. Exactly one of its pointers is set.
-type record struct {
+// A soakFile is one line of rundir.FileWindows. Exactly one of its pointers is set.
+type soakFile struct {
 	Schema  int           `json:"schema"`
 	Begun   *startRecord  `json:"begun,omitempty"`
 	Window  *windowRecord `json:"window,omitempty"`
@@ -56,22 +57,22 @@ type resumeRecord struct {
 type windowRecord struct {
 	Window
 	Report checker.Report `json:"report"`
-	Plan   []checker.Plan `json:"plan"`
+	Plan   []record.Plan  `json:"plan"`
 	Since  time.Duration  `json:"since_ns"`        // soak time at which the window's clock was zero
 	Early  bool           `json:"early,omitempty"` // it ended early; addInterrupted handles it if the soak is resumed
 }
 
 // endRecord holds the results that do not belong to any window.
 type endRecord struct {
-	Verdict     checker.Verdict `json:"verdict"` // as reported at the time; derived from the windows
-	Took        time.Duration   `json:"took_ns"`
-	Windows     int             `json:"windows"`
-	Interrupted bool            `json:"interrupted"`
+	Verdict     record.Verdict `json:"verdict"` // as reported at the time; derived from the windows
+	Took        time.Duration  `json:"took_ns"`
+	Windows     int            `json:"windows"`
+	Interrupted bool           `json:"interrupted"`
 	judge.Remainder
 }
 
 // appendRecord appends a record and syncs it to disk.
-func (k *soaking) appendRecord(line record) error {
+func (k *soaking) appendRecord(line soakFile) error {
 	line.Schema = recordSchema
 	text, err := json.Marshal(line)
 	if err != nil {
@@ -86,7 +87,7 @@ func (k *soaking) appendRecord(line record) error {
 }
 
 // readRecords reads a soak's records. It ignores a truncated last line.
-func readRecords(path string) (lines []record, err error) {
+func readRecords(path string) (lines []soakFile, err error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -94,7 +95,7 @@ func readRecords(path string) (lines []record, err error) {
 	defer file.Close()
 	whole := wholeLines(file)
 	for whole.Scan() {
-		var r record
+		var r soakFile
 		if err := plaintext.RewordJSON(json.Unmarshal(whole.Bytes(), &r)); err != nil {
 			return nil, fmt.Errorf("%s, line %d: %w", path, len(lines)+1, err)
 		}

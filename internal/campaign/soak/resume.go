@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge"
 	"coup/internal/judge/age"
 	"coup/internal/judge/exits"
@@ -71,11 +72,11 @@ func Check(ctx context.Context, dir string) (Report, error) {
 		} else if _, ended.Remainder, err = k.searchRest(len(unfinished) > 0); err != nil {
 			return Report{}, err
 		}
-		k.addReason(checker.Inconclusive, runner.NameRun, fmt.Sprintf("The soak %s; what it recorded until %v was checked.", what,
+		k.addReason(record.Inconclusive, runner.NameRun, fmt.Sprintf("The soak %s; what it recorded until %v was checked.", what,
 			k.report.Took.Round(time.Second)))
 	}
 	if missing := ended.Windows - k.recorded; missing > 0 {
-		k.addReason(checker.Inconclusive, runner.NameRun,
+		k.addReason(record.Inconclusive, runner.NameRun,
 			fmt.Sprintf("%s has lost the last %d windows.", rundir.FileWindows, missing))
 	}
 	k.report.Took = ended.Took
@@ -115,7 +116,7 @@ func (s Soak) resume(ctx context.Context) (_ *soaking, err error) {
 		return nil, err
 	}
 	for _, w := range unfinished {
-		k.unwritten = errors.Join(k.unwritten, k.appendRecord(record{Window: &w}))
+		k.unwritten = errors.Join(k.unwritten, k.appendRecord(soakFile{Window: &w}))
 		if err := k.addInterrupted(w.window()); err != nil {
 			return nil, err
 		}
@@ -133,7 +134,7 @@ func (s Soak) resume(ctx context.Context) (_ *soaking, err error) {
 		k.report.Age = age.Age{}
 	}
 	k.addOutsideWindows(judge.Lasting(rest.Reasons()))
-	if err := k.appendRecord(record{Resumed: &resumeRecord{At: now, Begun: k.begun, Remainder: rest}}); err != nil {
+	if err := k.appendRecord(soakFile{Resumed: &resumeRecord{At: now, Begun: k.begun, Remainder: rest}}); err != nil {
 		return nil, err
 	}
 	if err := logs.Save(); err != nil { // the next cluster is not to blame for those lines
@@ -197,7 +198,7 @@ func Resumable(dir string) error {
 	switch {
 	case ended == nil:
 		return nil
-	case ended.Verdict == checker.Violation, ended.Verdict == checker.Unavailable:
+	case ended.Verdict == record.Violation, ended.Verdict == record.Unavailable:
 		return fmt.Errorf("it ended with the verdict %s", ended.Verdict)
 	case !ended.Interrupted && ended.Took >= o.Duration:
 		return fmt.Errorf("it has already run for its full %v", o.Duration)
@@ -237,7 +238,7 @@ func (k *soaking) load(ctx context.Context) (ended *endRecord, err error) {
 			k.report.Resumed++
 		case w != nil:
 			if w.Number != k.recorded+1 {
-				k.addReason(checker.Inconclusive, runner.NameRun, fmt.Sprintf("%s has lost windows before window %d.",
+				k.addReason(record.Inconclusive, runner.NameRun, fmt.Sprintf("%s has lost windows before window %d.",
 					rundir.FileWindows, w.Number))
 			}
 			if w.Dir != "" { // the soak's directory may have moved

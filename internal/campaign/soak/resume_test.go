@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	facts "coup/checker/record"
 	"coup/history"
 	"coup/internal/checker/doubt"
@@ -16,12 +17,12 @@ import (
 )
 
 // resumeAndEnd resumes a recorded soak, ends it at once, and returns its verdict. A later check must agree.
-func resumeAndEnd(t *testing.T, k *soaking) checker.Verdict {
+func resumeAndEnd(t *testing.T, k *soaking) record.Verdict {
 	k.Resume = k.report.Dir
 	again, err := k.Soak.begin(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, again.mark.Close())
-	require.NoError(t, again.appendRecord(record{Ended: &endRecord{Windows: again.recorded}}))
+	require.NoError(t, again.appendRecord(soakFile{Ended: &endRecord{Windows: again.recorded}}))
 	checked, err := Check(t.Context(), k.report.Dir)
 	require.NoError(t, err)
 	require.Equal(t, again.report.Verdict, checked.Verdict)
@@ -30,9 +31,9 @@ func resumeAndEnd(t *testing.T, k *soaking) checker.Verdict {
 
 // Catches a soak that passes because it was killed during or after an outage, and resumed on a new cluster.
 func TestAnOutageOutlastsAResume(t *testing.T) {
-	for length, want := range map[int]checker.Verdict{10: checker.Pass, 30: checker.Inconclusive} {
+	for length, want := range map[int]record.Verdict{10: record.Pass, 30: record.Inconclusive} {
 		for _, last := range []history.Type{history.OK, history.Fail} {
-			e := checker.Evidence{Timeline: checker.Timeline{Load: 1}}
+			e := record.Evidence{Timeline: record.Timeline{Load: 1}}
 			for i := range length {
 				at := time.Duration(i+1) * time.Second
 				e.Ops = append(e.Ops, history.Op{F: history.Read, Key: "k", Outcome: history.Fail, Invoke: at, Return: at + 1})
@@ -45,14 +46,14 @@ func TestAnOutageOutlastsAResume(t *testing.T) {
 }
 
 func TestFailuresOfAnInterruptedWindowOutlastAResume(t *testing.T) {
-	for _, r := range []checker.Reason{
-		{Verdict: checker.Inconclusive, Checker: checker.NameProcesses},
-		{Verdict: checker.Inconclusive, Checker: checker.NameCoverage, Doubt: doubt.Unproven},
-		{Verdict: checker.Inconclusive, Checker: checker.NameObjects, Doubt: doubt.Undecided},
-		{Verdict: checker.Harness, Checker: checker.NameHarness},
+	for _, r := range []record.Reason{
+		{Verdict: record.Inconclusive, Checker: checker.NameProcesses},
+		{Verdict: record.Inconclusive, Checker: checker.NameCoverage, Doubt: doubt.Unproven},
+		{Verdict: record.Inconclusive, Checker: checker.NameObjects, Doubt: doubt.Undecided},
+		{Verdict: record.Harness, Checker: checker.NameHarness},
 	} {
-		k := soakDir(t, windowRecord{Report: checker.Report{Reasons: []checker.Reason{r}}, Early: true})
-		require.Equal(t, checker.Inconclusive, resumeAndEnd(t, k), r.Checker)
+		k := soakDir(t, windowRecord{Report: checker.Report{Reasons: []record.Reason{r}}, Early: true})
+		require.Equal(t, record.Inconclusive, resumeAndEnd(t, k), r.Checker)
 	}
 }
 
@@ -60,15 +61,15 @@ func TestAnExitAfterTheLastWindowOutlastsAResume(t *testing.T) {
 	k := soakDir(t, windowRecord{})
 	rest := judge.Remainder{Rules: exits.Rules{Past: exits.Past{Served: []string{"n1"}}},
 		Incidents: []facts.Incident{{Kind: facts.IncidentExit, Node: "n1", Exit: &facts.Exit{Status: "exit status 1"}}}}
-	require.NoError(t, k.appendRecord(record{Ended: &endRecord{Interrupted: true, Windows: 1, Remainder: rest}}))
-	require.NotEqual(t, checker.Pass, resumeAndEnd(t, k))
+	require.NoError(t, k.appendRecord(soakFile{Ended: &endRecord{Interrupted: true, Windows: 1, Remainder: rest}}))
+	require.NotEqual(t, record.Pass, resumeAndEnd(t, k))
 }
 
 func TestOnlyTheTimeOfTestingCounts(t *testing.T) {
-	e := checker.Evidence{Timeline: checker.Timeline{End: time.Minute}}
+	e := record.Evidence{Timeline: record.Timeline{End: time.Minute}}
 	require.Equal(t, 62*time.Second, testedTime(62*time.Second, e))
 	require.Equal(t, 66*time.Second, testedTime(time.Hour, e), "it stood still during its check")
-	e.Stalls = []checker.Span{{From: 5 * time.Second, To: 55 * time.Second}}
+	e.Stalls = []record.Span{{From: 5 * time.Second, To: 55 * time.Second}}
 	require.Equal(t, 10*time.Second, testedTime(time.Minute, e))
 
 	k := soakDir(t)
@@ -79,11 +80,11 @@ func TestOnlyTheTimeOfTestingCounts(t *testing.T) {
 
 func TestRecordsOfSchema1AreMigrated(t *testing.T) {
 	holes := []string{"Too few operations succeeded.", "stop, injected at 3s, was not proven active: it hung."}
-	line := record{Schema: 1, Window: &windowRecord{Window: Window{Took: time.Minute}}}
+	line := soakFile{Schema: 1, Window: &windowRecord{Window: Window{Took: time.Minute}}}
 	r := &line.Window.Report
 	r.Coverage.Holes = holes
 	for _, text := range append(holes, "Interrupted after 7s.") {
-		r.Reasons = append(r.Reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameCoverage,
+		r.Reasons = append(r.Reasons, record.Reason{Verdict: record.Inconclusive, Checker: checker.NameCoverage,
 			Text: text})
 	}
 	line.migrate()
@@ -108,7 +109,7 @@ func TestAnInterruptedOpeningIsRepeated(t *testing.T) {
 // Catches a chart that draws an interrupted window and its repeat on top of each other.
 func TestResumingRemovesTheInterruptedWindowFromTheChart(t *testing.T) {
 	k := soakDir(t, windowRecord{}, windowRecord{Early: true})
-	e := checker.Evidence{Ops: []history.Op{{Return: 59 * time.Second, Outcome: history.OK}}}
+	e := record.Evidence{Ops: []history.Op{{Return: 59 * time.Second, Outcome: history.OK}}}
 	var want report.Course
 	want.Add(e, 0)
 	k.course.Add(e, 0)
@@ -121,8 +122,8 @@ func TestResumingRemovesTheInterruptedWindowFromTheChart(t *testing.T) {
 func TestSkippedFaultsAreRestored(t *testing.T) {
 	k := &soaking{report: newReport(t.TempDir())}
 	begun := startRecord{Window: time.Minute}
-	begun.Info.Scope.Skipped = []checker.SkippedFault{{Fault: "delay", Reason: "needs netem"}}
-	require.NoError(t, k.appendRecord(record{Begun: &begun}))
+	begun.Info.Scope.Skipped = []record.SkippedFault{{Fault: "delay", Reason: "needs netem"}}
+	require.NoError(t, k.appendRecord(soakFile{Begun: &begun}))
 	_, s, err := Recorded(k.report.Dir)
 	require.NoError(t, err)
 	require.Len(t, s.Skipped, 1)

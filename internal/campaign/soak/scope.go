@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"coup/checker"
+	"coup/checker/model"
 	facts "coup/checker/record"
 	"coup/internal/format"
 	"coup/systems"
@@ -19,7 +20,7 @@ func (k *soaking) noteLimits(window int, r checker.Report) {
 	if k.noteLostLogs(r); window == 1 || r.Scope == nil {
 		return
 	}
-	if limit := checker.PropertiesOf(k.Options.Model()).SoakLimit; limit != "" {
+	if limit := model.PropertiesOf(k.Options.Model()).SoakLimit; limit != "" {
 		r.Scope.Note(limit)
 	}
 	if slices.ContainsFunc(r.Checkers, func(c checker.Result) bool {
@@ -53,6 +54,6 @@ func (k *soaking) noteLostLogs(r checker.Report) {
 
 // redelivers reports whether the workload uses queues with at-least-once delivery.
 func (k *soaking) redelivers() bool {
-	return systems.QueueGuarantee(k.System).Delivery == checker.AtLeastOnce &&
-		checker.PropertiesOf(k.Options.Model()).Consumes
+	return systems.QueueGuarantee(k.System).Delivery == model.AtLeastOnce &&
+		model.PropertiesOf(k.Options.Model()).Consumes
 }

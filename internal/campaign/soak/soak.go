@@ -13,7 +13,11 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/model"
+	"coup/checker/progress"
+	"coup/checker/record"
 	facts "coup/checker/record"
+	"coup/checker/stats"
 	"coup/internal/checker/growth"
 	"coup/internal/cluster/pinned"
 	"coup/internal/format"
@@ -58,17 +62,17 @@ type Origin struct {
 
 // A Window is the result of one window.
 type Window struct {
-	Number    int             `json:"number"` // from 1
-	Took      time.Duration   `json:"took_ns"`
-	Tested    time.Duration   `json:"tested_ns"` // the part of Took that counts toward the duration
-	Report    checker.Report  `json:"-"`
-	Verdict   checker.Verdict `json:"verdict"` // excludes coverage, which is checked for the whole soak
-	OK        int             `json:"ok"`
-	SelfExits int             `json:"suicides"`          // leaders that exited after Options.MaxReign
-	Cut       bool            `json:"cut,omitempty"`     // it ended early, and the soak was resumed; see addInterrupted
-	Stalled   bool            `json:"stalled,omitempty"` // its time does not count, and is repeated; see mayRepeat
-	Dir       string          `json:"dir,omitempty"`     // its directory, if it was kept
-	Memory    Memory          `json:"memory"`
+	Number    int            `json:"number"` // from 1
+	Took      time.Duration  `json:"took_ns"`
+	Tested    time.Duration  `json:"tested_ns"` // the part of Took that counts toward the duration
+	Report    checker.Report `json:"-"`
+	Verdict   record.Verdict `json:"verdict"` // excludes coverage, which is checked for the whole soak
+	OK        int            `json:"ok"`
+	SelfExits int            `json:"suicides"`          // leaders that exited after Options.MaxReign
+	Cut       bool           `json:"cut,omitempty"`     // it ended early, and the soak was resumed; see addInterrupted
+	Stalled   bool           `json:"stalled,omitempty"` // its time does not count, and is repeated; see mayRepeat
+	Dir       string         `json:"dir,omitempty"`     // its directory, if it was kept
+	Memory    Memory         `json:"memory"`
 	// Before is the time until the window's first successful operation, and After is the time since its last one. Both
 	// exclude machine stalls.
 	Before time.Duration `json:"before_ns"`
@@ -86,31 +90,31 @@ type Window struct {
 
 // Report is the result of a soak, stored as soak.json.
 type Report struct {
-	Schema  int              `json:"schema"` // 1
-	Seed    uint64           `json:"seed"`
-	Verdict checker.Verdict  `json:"verdict"`
-	Reasons []checker.Reason `json:"reasons"` // most severe first
+	Schema  int             `json:"schema"` // 1
+	Seed    uint64          `json:"seed"`
+	Verdict record.Verdict  `json:"verdict"`
+	Reasons []record.Reason `json:"reasons"` // most severe first
 	// DistinctFailures combines the windows' failures. Their suspects have the times and IDs of their window.
 	DistinctFailures []checker.Failure `json:"distinct_failures,omitempty"`
 	// Took covers all windows that count, and excludes the time between an interruption and the resumption.
-	Took      time.Duration         `json:"took_ns"`
-	Tested    time.Duration         `json:"tested_ns"` // the part of Took that counts toward the duration
-	Ops       int                   `json:"operations"`
-	OK        int                   `json:"ok"`
-	SelfExits int                   `json:"suicides"`
-	Again     int                   `json:"read_again,omitempty"` // keys read again in a later window
-	Resumed   int                   `json:"resumed,omitempty"`    // how many times the soak was resumed
-	Judged    int                   `json:"judged"`               // windows that count
-	Age       age.Age               `json:"age,omitzero"`         // of the last cluster
-	Coverage  []checker.CoverageRow `json:"coverage"`
-	Recovery  []checker.Recovery    `json:"recovery,omitempty"`
-	Trends    []growth.Trend        `json:"trends,omitempty"`
-	Growth    []report.ScopeLine    `json:"-"`       // describes them
-	Windows   []Window              `json:"windows"` // the latest, at most 1,000
-	Whole     checker.Report        `json:"-"`       // all windows merged into one report, for display
-	Dir       string                `json:"-"`       // the soak's directory
-	Endpoints []facts.Endpoint      `json:"-"`       // the nodes, if they are endpoints
-	Repeat    string                `json:"-"`       // the command that repeats the soak
+	Took      time.Duration          `json:"took_ns"`
+	Tested    time.Duration          `json:"tested_ns"` // the part of Took that counts toward the duration
+	Ops       int                    `json:"operations"`
+	OK        int                    `json:"ok"`
+	SelfExits int                    `json:"suicides"`
+	Again     int                    `json:"read_again,omitempty"` // keys read again in a later window
+	Resumed   int                    `json:"resumed,omitempty"`    // how many times the soak was resumed
+	Judged    int                    `json:"judged"`               // windows that count
+	Age       age.Age                `json:"age,omitzero"`         // of the last cluster
+	Coverage  []progress.CoverageRow `json:"coverage"`
+	Recovery  []stats.Recovery       `json:"recovery,omitempty"`
+	Trends    []growth.Trend         `json:"trends,omitempty"`
+	Growth    []report.ScopeLine     `json:"-"`       // describes them
+	Windows   []Window               `json:"windows"` // the latest, at most 1,000
+	Whole     checker.Report         `json:"-"`       // all windows merged into one report, for display
+	Dir       string                 `json:"-"`       // the soak's directory
+	Endpoints []facts.Endpoint       `json:"-"`       // the nodes, if they are endpoints
+	Repeat    string                 `json:"-"`       // the command that repeats the soak
 }
 
 // Run executes the soak. Canceling ctx ends the current window, which is then checked. Canceling killCtx as well skips
@@ -139,7 +143,7 @@ func (s Soak) Run(ctx, killCtx context.Context) (Report, error) {
 	k.report.Took = time.Since(k.begun)
 	ended := endRecord{Took: k.report.Took, Interrupted: ctx.Err() != nil, Windows: k.recorded}
 	k.checkWhole(ended.Interrupted)
-	var doubts []checker.Reason
+	var doubts []record.Reason
 	if !ended.Interrupted && !k.over && len(k.problems) == 0 && k.total.windows > 0 { // otherwise it was cut short
 		doubts = k.growthDoubts()
 	}
@@ -153,8 +157,8 @@ func (s Soak) Run(ctx, killCtx context.Context) (Report, error) {
 	ended.Findings = slices.Concat(ended.Findings, k.problems, doubts)
 	k.addOutsideWindows(ended.Reasons())
 	ended.Verdict = k.report.Verdict
-	k.unwritten = errors.Join(k.unwritten, k.appendRecord(record{Ended: &ended}))
-	if ended.Verdict == checker.Pass {
+	k.unwritten = errors.Join(k.unwritten, k.appendRecord(soakFile{Ended: &ended}))
+	if ended.Verdict == record.Pass {
 		k.unwritten = errors.Join(k.unwritten, os.RemoveAll(filepath.Join(k.report.Dir, programDir)), k.removeData())
 	}
 	k.endHeartbeat()
@@ -206,7 +210,7 @@ func (k *soaking) runWindow(ctx, killCtx context.Context, setup runner.Setup, la
 		return err
 	}
 	if err != nil {
-		k.problems = append(k.problems, checker.Reason{Verdict: checker.Harness, Checker: checker.NameHarness,
+		k.problems = append(k.problems, record.Reason{Verdict: record.Harness, Checker: checker.NameHarness,
 			Text: fmt.Sprintf("Window %d could not be checked: %v.", n, err)})
 	}
 	return nil
@@ -232,7 +236,7 @@ func (s Soak) begin(ctx context.Context) (*soaking, error) {
 	}
 	k := &soaking{Soak: s, begun: begun, report: newReport(dir), first: 1, replays: s.Replay != nil}
 	k.judge.MaxOutage = info.Check.MaxGap
-	k.unwritten = k.appendRecord(record{Begun: &startRecord{At: begun, Window: s.Window, Always: s.Always, Info: info,
+	k.unwritten = k.appendRecord(soakFile{Begun: &startRecord{At: begun, Window: s.Window, Always: s.Always, Info: info,
 		Origin: s.Origin, Replay: k.replays}})
 	k.mark = rundir.MarkSoak(dir)
 	k.enter(info)
@@ -249,7 +253,7 @@ func (k *soaking) enter(info rundir.Info) {
 // left returns the soak's remaining time. Only a soak that can still pass makes up for the time in which it did not
 // test, because the windows of any other may keep ending early.
 func (k *soaking) left() time.Duration {
-	if k.report.Verdict != checker.Pass {
+	if k.report.Verdict != record.Pass {
 		return k.Options.Duration - time.Since(k.begun)
 	}
 	return k.Options.Duration + k.extension - k.report.Tested
@@ -257,19 +261,19 @@ func (k *soaking) left() time.Duration {
 
 // testedTime returns how much of the time that a window took counts toward the soak's duration. Stalls do not count.
 // They are not measured during the check, which therefore counts for at most a tenth of the run.
-func testedTime(took time.Duration, e checker.Evidence) time.Duration {
-	run := checker.Span{To: e.Timeline.End}
+func testedTime(took time.Duration, e record.Evidence) time.Duration {
+	run := record.Span{To: e.Timeline.End}
 	awake := run.Length() - e.Stalled(run)
 	return awake + min(max(0, took-run.Length()), awake/10)
 }
 
 func newReport(dir string) Report {
-	return Report{Schema: 1, Verdict: checker.Pass, Dir: dir, Reasons: []checker.Reason{}}
+	return Report{Schema: 1, Verdict: record.Pass, Dir: dir, Reasons: []record.Reason{}}
 }
 
 // publish writes soak.json and the human-readable reports. Any error is a *rundir.UnwrittenError.
 func (k *soaking) publish() error {
-	slices.SortStableFunc(k.report.Reasons, func(a, b checker.Reason) int { return checker.Compare(a.Verdict, b.Verdict) })
+	slices.SortStableFunc(k.report.Reasons, func(a, b record.Reason) int { return record.Compare(a.Verdict, b.Verdict) })
 	k.report.Whole, k.report.Judged = k.total.whole(k.report), k.total.windows
 	k.report.Repeat, k.report.Seed = k.Options.Repeat, k.Options.Seed
 	k.report.Recovery, k.report.DistinctFailures = k.report.Whole.Recovery, k.report.Whole.DistinctFailures
@@ -291,7 +295,7 @@ func (k *soaking) publishSoFar() {
 	soFar := *k
 	soFar.report.Reasons = slices.Clone(k.report.Reasons)
 	soFar.report.Took = time.Since(k.begun)
-	soFar.addReason(checker.Inconclusive, runner.NameRun, fmt.Sprintf(
+	soFar.addReason(record.Inconclusive, runner.NameRun, fmt.Sprintf(
 		"The soak had not ended after %s. If it was killed, `coup check` checks what it recorded, and `coup soak --resume` continues it.",
 		format.Of(k.recorded, "window")))
 	soFar.checkWhole(false)
@@ -349,8 +353,8 @@ type soaking struct {
 	extension time.Duration // added to the duration; see extendForLeaks
 	repeats   int           // the windows in a row that were stalled, and are repeated
 
-	problems  []checker.Reason // findings outside the windows, which end the soak
-	unwritten error            // errors from writing the windows' reports
+	problems  []record.Reason // findings outside the windows, which end the soak
+	unwritten error           // errors from writing the windows' reports
 }
 
 // hasOpened reports whether a window that counts has had the essential faults, with which an adaptive schedule opens.
@@ -358,7 +362,7 @@ func (k *soaking) hasOpened() bool { return k.total.windows > 0 }
 
 // keyPrefix returns the prefix of a window's keys.
 func (k *soaking) keyPrefix(window int) string {
-	if checker.PropertiesOf(k.Options.Model()).SharesKeys {
+	if model.PropertiesOf(k.Options.Model()).SharesKeys {
 		return k.Options.KeyPrefix
 	}
 	return fmt.Sprintf("%sw%d-", k.Options.KeyPrefix, window)
@@ -412,7 +416,7 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, setup runner.Setup
 		return err
 	}
 	since := info.Clock.Sub(k.begun)
-	before, after := checker.Idle(evidence)
+	before, after := progress.Idle(evidence)
 	k.course.Add(evidence, since)
 	var memory Memory
 	k.course.Growth, memory = k.meter.addWindow(run, evidence, o, since)
@@ -436,17 +440,17 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, setup runner.Setup
 	w := Window{
 		Number: n, Took: time.Since(began), Report: checked, OK: checked.Stats.OK, SelfExits: run.SelfExits, Dir: run.Dir,
 		Memory: memory, Before: before, After: after, since: since,
-		Again: len(again), Age: k.report.Age.After(evidence, checker.Never),
+		Again: len(again), Age: k.report.Age.After(evidence, record.Never),
 	}
-	w.StarvedBefore = facts.Overlap(evidence.Starved, checker.Span{To: before})
-	w.StarvedAfter = facts.Overlap(evidence.Starved, checker.Span{From: evidence.Timeline.End - after, To: checker.Never})
+	w.StarvedBefore = facts.Overlap(evidence.Starved, record.Span{To: before})
+	w.StarvedAfter = facts.Overlap(evidence.Starved, record.Span{From: evidence.Timeline.End - after, To: record.Never})
 	reasons := judge.Window{Report: checked, Plan: info.Plan}.Reasons()
 	if w.Stalled = ctx.Err() == nil && k.mayRepeat(evidence, reasons); !w.Stalled {
 		w.Tested = testedTime(w.Took, evidence)
 	}
 	w.Verdict = outcome.OfReasons("", reasons).Verdict
 	k.unwritten = errors.Join(k.unwritten,
-		k.appendRecord(record{Window: &windowRecord{w, checked, info.Plan, since, ctx.Err() != nil}}))
+		k.appendRecord(soakFile{Window: &windowRecord{w, checked, info.Plan, since, ctx.Err() != nil}}))
 	kept := k.kept
 	err = errors.Join(k.addWindow(w, info.Plan), k.session.ShortenLogs(maxLogSize), k.savePast())
 	if k.over {

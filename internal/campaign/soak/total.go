@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/history"
 	"coup/internal/campaign"
 	"coup/internal/checker/growth"
@@ -20,7 +22,7 @@ import (
 type total struct {
 	common  campaign.Total
 	report  checker.Report // what only a soak merges
-	impacts []checker.Impact
+	impacts []stats.Impact
 	windows int
 	checked map[string]int // by checker, the number of windows in which it had something to check
 	// worst has the result of each checker in the first window with its worst verdict, unless it has always passed.
@@ -36,24 +38,24 @@ func (t *total) add(n int, r checker.Report, since time.Duration) {
 	s := &t.report.Stats
 	s.Resent, s.Repeated = s.Resent+r.Stats.Resent, s.Repeated+r.Stats.Repeated
 	if r.Stats.Gap.Length() > s.Gap.Length() {
-		s.Gap = checker.Span{From: since + r.Stats.Gap.From, To: since + r.Stats.Gap.To}
+		s.Gap = record.Span{From: since + r.Stats.Gap.From, To: since + r.Stats.Gap.To}
 	}
 	for _, op := range r.Stats.Ops {
-		sum := entry(&s.Ops, checker.OpStats{F: op.F}, func(o checker.OpStats) bool { return o.F == op.F })
+		sum := entry(&s.Ops, stats.OpStats{F: op.F}, func(o stats.OpStats) bool { return o.F == op.F })
 		sum.Invoked, sum.OK, sum.Fail, sum.Info = sum.Invoked+op.Invoked, sum.OK+op.OK, sum.Fail+op.Fail, sum.Info+op.Info
 		sum.P50, sum.P99, sum.Max = max(sum.P50, op.P50), max(sum.P99, op.P99), max(sum.Max, op.Max)
 	}
 	for _, f := range r.Stats.Failures {
-		sum := entry(&s.Failures, checker.Failures{Error: f.Error, During: map[string]int{}},
-			func(o checker.Failures) bool { return o.Error == f.Error })
+		sum := entry(&s.Failures, stats.Failures{Error: f.Error, During: map[string]int{}},
+			func(o stats.Failures) bool { return o.Error == f.Error })
 		sum.Count, sum.Calm = sum.Count+f.Count, sum.Calm+f.Calm
 		for fault, n := range f.During {
 			sum.During[fault] += n
 		}
 	}
-	slices.SortStableFunc(s.Failures, func(a, b checker.Failures) int { return cmp.Compare(b.Count, a.Count) })
+	slices.SortStableFunc(s.Failures, func(a, b stats.Failures) int { return cmp.Compare(b.Count, a.Count) })
 	for _, i := range r.Impact {
-		t.impacts = append(t.impacts, checker.Impact{Fault: i.Fault, Recovery: i.Recovery, Healed: i.Healed, P99: i.P99})
+		t.impacts = append(t.impacts, stats.Impact{Fault: i.Fault, Recovery: i.Recovery, Healed: i.Healed, P99: i.P99})
 	}
 	for _, f := range r.Failovers {
 		f.At += since
@@ -71,7 +73,7 @@ func (t *total) add(n int, r checker.Report, since time.Duration) {
 		if !c.Skipped {
 			t.checked[c.Name]++
 		}
-		if before := cmp.Or(t.worst[c.Name].Verdict, checker.Pass); checker.Worst(before, c.Verdict) != before {
+		if before := cmp.Or(t.worst[c.Name].Verdict, record.Pass); record.Worst(before, c.Verdict) != before {
 			c.Summary = inWindow(n, c.Summary)
 			t.worst[c.Name] = c
 		}
@@ -104,11 +106,11 @@ func (t *total) addFailures(n int, r checker.Report, since time.Duration, in str
 }
 
 // failures returns the failures with the indexes of their reasons, so that no format repeats those.
-func (t *total) failures(reasons []checker.Reason) []checker.Failure {
+func (t *total) failures(reasons []record.Reason) []checker.Failure {
 	all := slices.Clone(t.report.DistinctFailures)
 	for i := range all {
 		for _, text := range t.proofs[i] {
-			if at := slices.IndexFunc(reasons, func(r checker.Reason) bool { return r.Text == text }); at >= 0 {
+			if at := slices.IndexFunc(reasons, func(r record.Reason) bool { return r.Text == text }); at >= 0 {
 				all[i].Reasons = append(all[i].Reasons, at)
 			}
 		}
@@ -132,17 +134,17 @@ func (t *total) whole(s Report) checker.Report {
 	r.Scope, r.Faults, r.Stats.Invoked, r.Stats.OK = common.Scope, common.Faults, common.Stats.Invoked, common.Stats.OK
 	r.Verdict, r.Reasons, r.Coverage.Rows = s.Verdict, s.Reasons, s.Coverage
 	r.DistinctFailures = t.failures(s.Reasons)
-	r.Recovery = checker.Recoveries(t.impacts)
+	r.Recovery = stats.Recoveries(t.impacts)
 	if seconds := s.Took.Seconds(); seconds > 0 {
 		r.Stats.Throughput = float64(r.Stats.OK) / seconds
 	}
 	r.Checkers = slices.Clone(r.Checkers)
 	for i := range r.Checkers {
 		c := &r.Checkers[i]
-		ofOthers := func(reason checker.Reason) bool { return reason.Checker != c.Name }
+		ofOthers := func(reason record.Reason) bool { return reason.Checker != c.Name }
 		own := slices.DeleteFunc(slices.Clone(s.Reasons), ofOthers)
 		c.Verdict = outcome.OfReasons(c.Name, own).Verdict
-		if c.Verdict != checker.Pass {
+		if c.Verdict != record.Pass {
 			c.Summary = t.summary(*c, own)
 			continue
 		}
@@ -165,11 +167,11 @@ func (t *total) whole(s Report) checker.Report {
 }
 
 // summary returns the summary of a checker that has not passed. reasons are its own.
-func (t *total) summary(c checker.Result, reasons []checker.Reason) string {
+func (t *total) summary(c checker.Result, reasons []record.Reason) string {
 	if worst := t.worst[c.Name]; worst.Verdict == c.Verdict && c.Name != checker.NameCoverage {
 		return worst.Summary
 	}
-	return reasons[slices.IndexFunc(reasons, func(r checker.Reason) bool { return r.Verdict == c.Verdict })].Text
+	return reasons[slices.IndexFunc(reasons, func(r record.Reason) bool { return r.Verdict == c.Verdict })].Text
 }
 
 // table returns a header row followed by one row per window.
@@ -178,7 +180,7 @@ func (s Report) table() [][]string {
 		"coup memory", "node memory", "kept in"}}
 	for _, w := range s.Windows {
 		verdict := string(w.Verdict)
-		if w.Cut && w.Verdict == checker.Inconclusive {
+		if w.Cut && w.Verdict == record.Inconclusive {
 			verdict = "interrupted"
 		} else if w.Stalled {
 			verdict = "stalled, repeated"

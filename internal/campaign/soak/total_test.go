@@ -7,6 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/history"
 )
 
@@ -29,32 +31,32 @@ func TestWindowsFillTheSoak(t *testing.T) {
 
 // Catches a soak report that describes only one window, or shows a failed checker as passed.
 func TestMergedReport(t *testing.T) {
-	window := func(ok int, slowest time.Duration, checked checker.Verdict) checker.Report {
+	window := func(ok int, slowest time.Duration, checked record.Verdict) checker.Report {
 		return checker.Report{
-			Stats: checker.Stats{
-				Invoked: ok + 2, OK: ok, Gap: checker.Span{To: slowest},
-				Ops:      []checker.OpStats{{F: history.Read, Invoked: ok + 2, OK: ok, Fail: 2, Max: slowest}},
-				Failures: []checker.Failures{{Error: "not_leader", Count: 2, Calm: 1, During: map[string]int{"split": 1}}},
+			Stats: stats.Stats{
+				Invoked: ok + 2, OK: ok, Gap: record.Span{To: slowest},
+				Ops:      []stats.OpStats{{F: history.Read, Invoked: ok + 2, OK: ok, Fail: 2, Max: slowest}},
+				Failures: []stats.Failures{{Error: "not_leader", Count: 2, Calm: 1, During: map[string]int{"split": 1}}},
 			},
-			Faults: []checker.FaultCount{{Fault: "split", Planned: 2, Installed: 1, Verdict: checker.Pass}},
+			Faults: []checker.FaultCount{{Fault: "split", Planned: 2, Installed: 1, Verdict: record.Pass}},
 			Checkers: []checker.Result{{Name: "votes", Verdict: checked, Summary: string(checked) + "!"},
-				{Name: "leaders", Verdict: checker.Pass}},
+				{Name: "leaders", Verdict: record.Pass}},
 		}
 	}
 	var sum total
-	sum.add(1, window(10, time.Second, checker.Pass), 0)
-	sum.add(2, window(20, 3*time.Second, checker.Violation), time.Minute)
-	whole := sum.whole(Report{Verdict: checker.Violation, Took: 10 * time.Second,
-		Reasons: []checker.Reason{{Verdict: checker.Violation, Checker: "votes"}}})
-	require.Equal(t, checker.Stats{
-		Invoked: 34, OK: 30, Throughput: 3, Gap: checker.Span{From: 60 * time.Second, To: 63 * time.Second},
-		Ops:      []checker.OpStats{{F: history.Read, Invoked: 34, OK: 30, Fail: 4, Max: 3 * time.Second}},
-		Failures: []checker.Failures{{Error: "not_leader", Count: 4, Calm: 2, During: map[string]int{"split": 2}}},
+	sum.add(1, window(10, time.Second, record.Pass), 0)
+	sum.add(2, window(20, 3*time.Second, record.Violation), time.Minute)
+	whole := sum.whole(Report{Verdict: record.Violation, Took: 10 * time.Second,
+		Reasons: []record.Reason{{Verdict: record.Violation, Checker: "votes"}}})
+	require.Equal(t, stats.Stats{
+		Invoked: 34, OK: 30, Throughput: 3, Gap: record.Span{From: 60 * time.Second, To: 63 * time.Second},
+		Ops:      []stats.OpStats{{F: history.Read, Invoked: 34, OK: 30, Fail: 4, Max: 3 * time.Second}},
+		Failures: []stats.Failures{{Error: "not_leader", Count: 4, Calm: 2, During: map[string]int{"split": 2}}},
 	}, whole.Stats)
-	require.Equal(t, checker.FaultCount{Fault: "split", Planned: 4, Installed: 2, Verdict: checker.Pass}, whole.Faults[0])
+	require.Equal(t, checker.FaultCount{Fault: "split", Planned: 4, Installed: 2, Verdict: record.Pass}, whole.Faults[0])
 	require.Equal(t, []checker.Result{
-		{Name: "votes", Verdict: checker.Violation, Summary: "Window 2: violation!"},
-		{Name: "leaders", Verdict: checker.Pass, Summary: "found nothing wrong in 2 windows"},
+		{Name: "votes", Verdict: record.Violation, Summary: "Window 2: violation!"},
+		{Name: "leaders", Verdict: record.Pass, Summary: "found nothing wrong in 2 windows"},
 	}, whole.Checkers)
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/results/rundir"
@@ -58,12 +59,12 @@ func TestTheVerdictOfASoak(t *testing.T) {
 		system    systems.System
 		duration  time.Duration // at least one whole window runs; a stall in it must not call for another
 		interrupt bool          // after the first window
-		want      checker.Verdict
+		want      record.Verdict
 	}{
-		"to its end":   {inprocess.Cluster{}, inprocess.NewRegisters(), time.Millisecond, false, checker.Pass},
-		"interrupted":  {inprocess.Cluster{}, inprocess.NewRegisters(), time.Hour, true, checker.Inconclusive},
-		"a lost write": {inprocess.Cluster{}, forgetful{inprocess.NewRegisters()}, time.Hour, false, checker.Violation},
-		"a crash":      {crashing{}, inprocess.NewRegisters(), time.Hour, false, checker.Violation},
+		"to its end":   {inprocess.Cluster{}, inprocess.NewRegisters(), time.Millisecond, false, record.Pass},
+		"interrupted":  {inprocess.Cluster{}, inprocess.NewRegisters(), time.Hour, true, record.Inconclusive},
+		"a lost write": {inprocess.Cluster{}, forgetful{inprocess.NewRegisters()}, time.Hour, false, record.Violation},
+		"a crash":      {crashing{}, inprocess.NewRegisters(), time.Hour, false, record.Violation},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -92,7 +93,7 @@ func TestTheVerdictOfASoak(t *testing.T) {
 
 // Catches a soak that never rereads what earlier windows wrote, and one that does but fails to report lost data.
 func TestWindowsReadEarlierOnesAgain(t *testing.T) {
-	for _, want := range []checker.Verdict{checker.Pass, checker.Violation} {
+	for _, want := range []record.Verdict{record.Pass, record.Violation} {
 		t.Run(string(want), func(t *testing.T) {
 			t.Parallel()
 			ctx, interrupt := context.WithCancel(t.Context())
@@ -106,7 +107,7 @@ func TestWindowsReadEarlierOnesAgain(t *testing.T) {
 				WindowEnded: func(w Window) {
 					if w.Number == 2 {
 						interrupt()
-					} else if want == checker.Violation {
+					} else if want == record.Violation {
 						store.Registers = inprocess.NewRegisters()
 					}
 				},
@@ -115,7 +116,7 @@ func TestWindowsReadEarlierOnesAgain(t *testing.T) {
 			require.Zero(t, report.Windows[0].Again)
 			require.Positive(t, report.Windows[1].Again)
 			require.Equal(t, want, report.Windows[1].Verdict, "%v", report.Reasons)
-			if want == checker.Violation {
+			if want == record.Violation {
 				require.Equal(t, checker.NameDurability, report.Reasons[0].Checker)
 				require.Contains(t, report.Reasons[0].Text, "w1-")
 			}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	facts "coup/checker/record"
 	"coup/internal/judge"
 	"coup/internal/judge/failure"
@@ -30,7 +31,7 @@ const maxListedWindows = 1000
 const maxKeptWindows = 20
 
 // addWindow adds a window to the report, and removes its directory unless it is needed as evidence.
-func (k *soaking) addWindow(w Window, plan []checker.Plan) error {
+func (k *soaking) addWindow(w Window, plan []record.Plan) error {
 	k.recorded = w.Number
 	judged := judge.Window{Report: w.Report, Plan: plan, First: w.Number <= max(1, k.first), Served: w.OK > 0,
 		Before: w.Before, After: w.After, StarvedBefore: w.StarvedBefore, StarvedAfter: w.StarvedAfter}
@@ -61,7 +62,7 @@ func (k *soaking) addWindow(w Window, plan []checker.Plan) error {
 	k.report.SelfExits += w.SelfExits
 	k.report.Again += w.Again
 	// The soak continues after an inconclusive window, since later ones may still find a violation.
-	k.over = k.over || w.Verdict != checker.Pass && w.Verdict != checker.Inconclusive
+	k.over = k.over || w.Verdict != record.Pass && w.Verdict != record.Inconclusive
 	var err error
 	if stays {
 		k.kept++
@@ -73,7 +74,7 @@ func (k *soaking) addWindow(w Window, plan []checker.Plan) error {
 }
 
 // withReasons returns a window's report with further reasons, and with their failures.
-func withReasons(r checker.Report, added []checker.Reason) checker.Report {
+func withReasons(r checker.Report, added []record.Reason) checker.Report {
 	failures := judge.HistoryFailures(added)
 	for _, f := range failures {
 		for i := range f.Reasons {
@@ -85,9 +86,9 @@ func withReasons(r checker.Report, added []checker.Reason) checker.Report {
 }
 
 // keeps reports whether the directory of a window is needed as evidence for a verdict.
-func (k *soaking) keeps(dir string, v checker.Verdict) bool {
+func (k *soaking) keeps(dir string, v record.Verdict) bool {
 	return (k.again || k.keepsAll) && dir != "" ||
-		v != checker.Pass && (v != checker.Inconclusive || k.kept < maxKeptWindows)
+		v != record.Pass && (v != record.Inconclusive || k.kept < maxKeptWindows)
 }
 
 // addInterrupted adds a window that ended early in a soak that was later resumed. What went wrong in it counts, but
@@ -101,7 +102,7 @@ func (k *soaking) addInterrupted(w Window) (err error) {
 		k.report.Age = w.Age
 	}
 	w.Verdict = outcome.Combine(false, found).Verdict
-	k.over = k.over || w.Verdict != checker.Inconclusive
+	k.over = k.over || w.Verdict != record.Inconclusive
 	stays := k.keeps(w.Dir, found.Verdict)
 	for _, reason := range reasons {
 		k.addFinding(w, reason, stays)
@@ -117,7 +118,7 @@ func (k *soaking) addInterrupted(w Window) (err error) {
 }
 
 // addOutsideWindows adds findings that belong to no window.
-func (k *soaking) addOutsideWindows(reasons []checker.Reason) {
+func (k *soaking) addOutsideWindows(reasons []record.Reason) {
 	for _, reason := range reasons {
 		k.add(reason)
 		k.over = k.over || failure.IsSymptom(reason)
@@ -127,7 +128,7 @@ func (k *soaking) addOutsideWindows(reasons []checker.Reason) {
 }
 
 // addFinding adds one of a window's findings to the soak. kept means that the window's directory is kept as evidence.
-func (k *soaking) addFinding(w Window, reason checker.Reason, kept bool) {
+func (k *soaking) addFinding(w Window, reason record.Reason, kept bool) {
 	reason.Text = inWindow(w.Number, reason.Text)
 	if kept {
 		reason.In = report.Within(k.report.Dir, w.Dir)
@@ -177,7 +178,7 @@ func (k *soaking) checkWhole(interrupted bool) {
 		k.checkCoverage()
 	}
 	if interrupted {
-		k.add(checker.Reason{Verdict: checker.Inconclusive, Checker: runner.NameRun, Gap: facts.GapUnfinished,
+		k.add(record.Reason{Verdict: record.Inconclusive, Checker: runner.NameRun, Gap: facts.GapUnfinished,
 			Text: fmt.Sprintf("Interrupted after %v.", k.report.Took.Round(time.Second))})
 	}
 }
@@ -187,7 +188,7 @@ func (k *soaking) checkCoverage() {
 		k.add(reason)
 	}
 	if k.Options.MaxReign > 0 && k.report.SelfExits == 0 {
-		k.addReason(checker.Inconclusive, runner.NameRun, fmt.Sprintf("No leader exited, although each was "+
+		k.addReason(record.Inconclusive, runner.NameRun, fmt.Sprintf("No leader exited, although each was "+
 			"expected to exit after %v. If the nodes have no such limit, use --max-leadership 0.", k.Options.MaxReign))
 	}
 }
@@ -195,11 +196,11 @@ func (k *soaking) checkCoverage() {
 // maxReasons is how many reasons of each verdict a report lists at most.
 const maxReasons = 50
 
-func (k *soaking) addReason(verdict checker.Verdict, by, text string) {
-	k.add(checker.Reason{Verdict: verdict, Checker: by, Text: text})
+func (k *soaking) addReason(verdict record.Verdict, by, text string) {
+	k.add(record.Reason{Verdict: verdict, Checker: by, Text: text})
 }
 
-func (k *soaking) add(reason checker.Reason) {
+func (k *soaking) add(reason record.Reason) {
 	listed := 0
 	for _, r := range k.report.Reasons {
 		if r.Verdict == reason.Verdict {

@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	cputime "coup/internal/process"
 	"coup/internal/results/report"
@@ -49,7 +49,7 @@ func MeasureOverhead(ctx context.Context, duration time.Duration, clients int,
 		return cost, err
 	case ctx.Err() != nil:
 		return cost, errors.New("interrupted: nothing was measured")
-	case done.Report.Verdict != checker.Pass:
+	case done.Report.Verdict != record.Pass:
 		return cost, fmt.Errorf("correct registers did not pass: %v", done.Report.Reasons)
 	}
 	watch.cost.Ops = done.Report.Stats.Invoked

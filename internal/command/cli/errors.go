@@ -8,7 +8,7 @@ import (
 	"coup/internal/usage"
 )
 
-// The exit codes for errors. Those for verdicts come from checker.Verdict.ExitCode.
+// The exit codes for errors. Those for verdicts come from record.Verdict.ExitCode.
 const (
 	ExitUsage   = usage.ExitCode // the command line was wrong; nothing was done
 	ExitHarness = 255            // coup itself failed

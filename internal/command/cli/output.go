@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/results/rundir"
 	"coup/internal/secret"
@@ -28,13 +28,13 @@ func PrintJSON(v any) error { return rundir.EncodeJSON(os.Stdout, v) }
 // Finish ends a command that has printed its verdict, and returns the matching ExitCode, or nil for a pass. With asJSON
 // it first prints result. unwritten is a failure to save the results: it turns the verdict into a harness error, unless
 // it is a violation.
-func Finish(verdict checker.Verdict, unwritten error, asJSON bool, result any) error {
+func Finish(verdict record.Verdict, unwritten error, asJSON bool, result any) error {
 	if asJSON {
 		unwritten = errors.Join(unwritten, PrintJSON(result))
 	}
 	if unwritten != nil {
 		Warnf("%v", unwritten)
-		verdict = checker.Worst(verdict, checker.Harness)
+		verdict = record.Worst(verdict, record.Harness)
 	}
 	if code := verdict.ExitCode(); code != 0 {
 		return ExitCode(code)

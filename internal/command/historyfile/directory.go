@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/command/cli"
 	"coup/internal/command/terminal"
@@ -92,7 +93,7 @@ func (r *Rest) addSeries(dir string) {
 	}
 	if stored, err := rundir.LoadVerdict(dir); err != nil {
 		r.Unchecked = append(r.Unchecked, err.Error())
-	} else if stored.Verdict != checker.Pass {
+	} else if stored.Verdict != record.Pass {
 		r.Unchecked = append(r.Unchecked, fmt.Sprintf("%s: its stored verdict is %s", terminal.RelativePath(dir), stored.Verdict))
 	}
 }

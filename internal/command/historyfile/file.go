@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/command/cli"
 	"coup/internal/judge"
@@ -150,7 +151,7 @@ func (h *File) Check(ctx context.Context, options checker.Options) (checker.Repo
 		*h = of
 		return withFailures(report), err
 	}
-	return checker.Report{Verdict: checker.Inconclusive, Reasons: []checker.Reason{{Verdict: checker.Inconclusive,
+	return checker.Report{Verdict: record.Inconclusive, Reasons: []record.Reason{{Verdict: record.Inconclusive,
 		Text: "The check was interrupted before it reached a verdict."}}}, nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 )
 
 // Catches a check that ignores an interrupt because a search is still running.
@@ -32,9 +33,9 @@ func TestAHistoryThatWritesStringsDistinguishesThemFromNumbers(t *testing.T) {
 			f, in, out)
 	}
 	start := op("write", "7", "7") + op("read", "nil", `"7"`)
-	for text, want := range map[string]checker.Verdict{
-		start:                             checker.Pass,
-		start + op("write", `"7"`, `"7"`): checker.Violation,
+	for text, want := range map[string]record.Verdict{
+		start:                             record.Pass,
+		start + op("write", `"7"`, `"7"`): record.Violation,
 	} {
 		h := File{Path: filepath.Join(t.TempDir(), "history.edn")}
 		require.NoError(t, os.WriteFile(h.Path, []byte(text), 0o644))

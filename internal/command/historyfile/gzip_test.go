@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 )
 
 func TestCompressedHistories(t *testing.T) {
@@ -26,7 +27,7 @@ func TestCompressedHistories(t *testing.T) {
 		require.True(t, Is(h.Path))
 		report, err := h.Check(t.Context(), checker.Options{})
 		require.NoError(t, err)
-		require.Equal(t, checker.Violation, report.Verdict, name)
+		require.Equal(t, record.Violation, report.Verdict, name)
 
 		// Only the checksum is missing, so every line is still complete.
 		require.NoError(t, os.WriteFile(h.Path, packed.Bytes()[:packed.Len()-6], 0o644))

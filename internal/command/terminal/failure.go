@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/judge/crashlog"
 	"coup/internal/judge/failure"
@@ -44,7 +45,7 @@ func withoutSymptoms(r checker.Report) checker.Report {
 // leastProof returns how many lines of a proof are shown in any case. The statements of an only failure are worth more
 // than one screen.
 func leastProof(r checker.Report) int {
-	inSQL := func(reason checker.Reason) bool { return reason.Anomaly != nil && reason.Anomaly.SQL }
+	inSQL := func(reason record.Reason) bool { return reason.Anomaly != nil && reason.Anomaly.SQL }
 	if len(r.DistinctFailures) == 1 && slices.ContainsFunc(r.Reasons, inSQL) {
 		return 100
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/search"
 	"coup/internal/judge/failure"
 	"coup/internal/run/runner"
@@ -16,10 +17,10 @@ import (
 
 func TestASearchWithEightFailuresFitsEightyLines(t *testing.T) {
 	r, long := search.Result{KeepGoing: true, Workers: 1}, strings.Repeat("a long sentence ", 20)
-	r.Dir, r.Report = t.TempDir(), checker.Report{Verdict: checker.Violation, Checkers: []checker.Result{{}}}
+	r.Dir, r.Report = t.TempDir(), checker.Report{Verdict: record.Violation, Checkers: []checker.Result{{}}}
 	for i := range 40 {
 		f := checker.Failure{Title: fmt.Sprint("bug ", i%8, " ", long), Signature: fmt.Sprint("crash: site ", i%8),
-			Verdict: checker.Violation, Specific: true, Controlled: true, Cause: failure.Kill,
+			Verdict: record.Violation, Specific: true, Controlled: true, Cause: failure.Kill,
 			Proof:    slices.Repeat([]string{long}, 30),
 			Suspects: []checker.Suspect{{Text: long}}}
 		var c search.Cluster

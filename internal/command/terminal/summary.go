@@ -4,6 +4,7 @@ import (
 	"os"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/results/answers"
 	"coup/internal/results/report"
@@ -29,10 +30,10 @@ func (t *Terminal) briefReport(dir string, r checker.Report) {
 // summary formats a verdict so that it fits on one screen. The texts of r must be readable.
 func (t *Terminal) summary(dir string, r checker.Report, a answers.Answers) string {
 	limit := failureLines + extraFailureLines*max(0, len(r.DistinctFailures)-1)
-	if r.Verdict == checker.Pass && len(r.DistinctFailures) == 0 {
+	if r.Verdict == record.Pass && len(r.DistinctFailures) == 0 {
 		limit = passLines
 	}
-	if r.Stats.OK == 0 && r.Verdict != checker.Pass { // what such a run has covered is beside the point
+	if r.Stats.OK == 0 && r.Verdict != record.Pass { // what such a run has covered is beside the point
 		a = a.Without(answers.History, answers.Faults, answers.Failover, answers.NotTested, "note")
 	}
 	return fit(t.verdictPassages(dir, r, a), limit)

@@ -11,6 +11,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/history"
 	"coup/internal/checker/doubt"
 	"coup/internal/judge"
@@ -27,12 +28,12 @@ func summaryOf(t *Terminal, r checker.Report) string {
 func TestABriefRunFitsOnOneScreen(t *testing.T) {
 	long := strings.Repeat("many words ", 30)
 	many := slices.Repeat([]string{long}, 20)
-	scope := &checker.Scope{Injected: many, Background: many, Notes: many, SkippedChecks: many,
+	scope := &record.Scope{Injected: many, Background: many, Notes: many, SkippedChecks: many,
 		UntestedClasses: []string{"membership"}, Operations: []history.F{history.Read}}
-	reasons := func(v checker.Verdict) []checker.Reason {
-		return slices.Repeat([]checker.Reason{{Verdict: v, Text: strings.Join(many[:5], "\n") + "\nKeyError"}}, 20)
+	reasons := func(v record.Verdict) []record.Reason {
+		return slices.Repeat([]record.Reason{{Verdict: v, Text: strings.Join(many[:5], "\n") + "\nKeyError"}}, 20)
 	}
-	failure := checker.Failure{Verdict: checker.Violation, Title: long, Signature: "the-signature", Proof: append(slices.Clone(many), "last-read"),
+	failure := checker.Failure{Verdict: record.Violation, Title: long, Signature: "the-signature", Proof: append(slices.Clone(many), "last-read"),
 		Suspects: slices.Repeat([]checker.Suspect{{Text: "power-loss " + long, Log: many, Repeat: many}}, 3)}
 	for _, c := range []struct {
 		report checker.Report
@@ -40,9 +41,9 @@ func TestABriefRunFitsOnOneScreen(t *testing.T) {
 		last   string
 		keeps  []string
 	}{
-		{checker.Report{Verdict: checker.Pass}, 15, "coup run", []string{"membership"}},
-		{checker.Report{Verdict: checker.Harness, Reasons: reasons(checker.Harness)}, 30, "coup run", []string{"KeyError"}},
-		{checker.Report{Verdict: checker.Violation, Reasons: reasons(checker.Harness),
+		{checker.Report{Verdict: record.Pass}, 15, "coup run", []string{"membership"}},
+		{checker.Report{Verdict: record.Harness, Reasons: reasons(record.Harness)}, 30, "coup run", []string{"KeyError"}},
+		{checker.Report{Verdict: record.Violation, Reasons: reasons(record.Harness),
 			DistinctFailures: []checker.Failure{failure}}, 30, "coup run",
 			[]string{"coup replay dir", "last-read", "power-loss", "the-signature", "harness"}},
 	} {
@@ -60,7 +61,7 @@ func TestABriefRunFitsOnOneScreen(t *testing.T) {
 				}
 				require.LessOrEqual(t, strings.Count(out.String(), "\n"), 5, out.String())
 
-				c.report.Scope, c.report.Stats = scope, checker.Stats{Invoked: 9, OK: 9}
+				c.report.Scope, c.report.Stats = scope, stats.Stats{Invoked: 9, OK: 9}
 				screen.Conclusion(runner.Conclusion{Dir: "dir", Report: c.report}, runner.Options{Repeat: "coup run"}, false)
 				_, verdict, _ := strings.Cut(out.String(), strings.ToUpper(string(c.report.Verdict)))
 				require.LessOrEqual(t, strings.Count(verdict, "\n"), c.limit, verdict)
@@ -79,10 +80,10 @@ func TestABriefRunFitsOnOneScreen(t *testing.T) {
 func TestSentencesAreShortenedAtTheirEnd(t *testing.T) {
 	long := "Beginning " + strings.Repeat("many words ", 300) + "ending."
 	for name, r := range map[string]checker.Report{
-		"title": {Verdict: checker.Violation, DistinctFailures: []checker.Failure{{Verdict: checker.Violation, Title: long}}},
-		"suspect": {Verdict: checker.Violation,
-			DistinctFailures: []checker.Failure{{Verdict: checker.Violation, Suspects: []checker.Suspect{{Text: long}}}}},
-		"scope": {Verdict: checker.Pass, Scope: &checker.Scope{UntestedClasses: []string{long}}},
+		"title": {Verdict: record.Violation, DistinctFailures: []checker.Failure{{Verdict: record.Violation, Title: long}}},
+		"suspect": {Verdict: record.Violation,
+			DistinctFailures: []checker.Failure{{Verdict: record.Violation, Suspects: []checker.Suspect{{Text: long}}}}},
+		"scope": {Verdict: record.Pass, Scope: &record.Scope{UntestedClasses: []string{long}}},
 	} {
 		summary := summaryOf(&Terminal{Brief: true, Width: func() int { return 80 }}, r)
 		require.Regexp(t, `(?s)Beginning.*\w \.\.\.\n`, summary, name)
@@ -92,23 +93,23 @@ func TestSentencesAreShortenedAtTheirEnd(t *testing.T) {
 
 // Catches a brief verdict that hides the setup mistake behind a failure, or that lists what merely follows from one.
 func TestABriefFailureShowsTheDoubtsOfItsRun(t *testing.T) {
-	r := checker.Report{Verdict: checker.Violation, Reasons: []checker.Reason{
-		{Verdict: checker.Violation, Text: "A write was lost."},
-		{Verdict: checker.Inconclusive, Checker: runner.NameRun, Doubt: doubt.DataElsewhere,
+	r := checker.Report{Verdict: record.Violation, Reasons: []record.Reason{
+		{Verdict: record.Violation, Text: "A write was lost."},
+		{Verdict: record.Inconclusive, Checker: runner.NameRun, Doubt: doubt.DataElsewhere,
 			Text: "Power loss was not tested: {data} is unused."},
-		{Verdict: checker.Inconclusive, Checker: runner.NameRun, Text: "Ended early."},
-		{Verdict: checker.Inconclusive, Checker: checker.NameCoverage, Text: "Too few reads."}}}
+		{Verdict: record.Inconclusive, Checker: runner.NameRun, Text: "Ended early."},
+		{Verdict: record.Inconclusive, Checker: checker.NameCoverage, Text: "Too few reads."}}}
 	screen := &Terminal{Program: "coup", Brief: true, Width: func() int { return 80 }}
 	require.Contains(t, summaryOf(screen, r), "{data}")
 	require.NotRegexp(t, "Too few|coverage|Ended early", summaryOf(screen, r))
 
-	r.Reasons = slices.Insert(r.Reasons, 1, checker.Reason{Verdict: checker.Harness, Text: "The client exited."})
+	r.Reasons = slices.Insert(r.Reasons, 1, record.Reason{Verdict: record.Harness, Text: "The client exited."})
 	require.NotContains(t, summaryOf(screen, r), "{data}")
 }
 
 // Catches a hint that is lost when reasons are grouped, or that is cut off to make room for a long proof.
 func TestAHintIsShownInFull(t *testing.T) {
-	r := checker.Report{Verdict: checker.Violation, Reasons: []checker.Reason{{Verdict: checker.Violation,
+	r := checker.Report{Verdict: record.Violation, Reasons: []record.Reason{{Verdict: record.Violation,
 		Checker: checker.NameLinearizability, Text: "k1 is not linearizable.", At: 1,
 		Details: slices.Repeat([]string{strings.Repeat("word ", 40)}, 12),
 		Hint:    strings.Repeat("Check this. ", 25) + "Finally."}}}
@@ -118,11 +119,11 @@ func TestAHintIsShownInFull(t *testing.T) {
 }
 
 func TestAFailureShowsTheWarningsThatMayExplainIt(t *testing.T) {
-	scope := new(checker.Scope)
+	scope := new(record.Scope)
 	scope.Note("The store was never compacted.")
 	record.Warn(scope, "syncfs can fail with EINTR.")
-	r := checker.Report{Verdict: checker.Violation, Scope: new(checker.Scope).Merge(scope), Stats: checker.Stats{OK: 9},
-		DistinctFailures: []checker.Failure{{Verdict: checker.Violation, Proof: slices.Repeat([]string{"line"}, 50)}}}
+	r := checker.Report{Verdict: record.Violation, Scope: new(record.Scope).Merge(scope), Stats: stats.Stats{OK: 9},
+		DistinctFailures: []checker.Failure{{Verdict: record.Violation, Proof: slices.Repeat([]string{"line"}, 50)}}}
 	text := summaryOf(&Terminal{Brief: true, Width: func() int { return 80 }}, r)
 	require.Regexp(t, "warning +syncfs can fail with EINTR", text)
 	require.NotContains(t, text, "compacted")
@@ -130,8 +131,8 @@ func TestAFailureShowsTheWarningsThatMayExplainIt(t *testing.T) {
 
 // Catches inventory that a reader can do nothing about.
 func TestAPassPrintsOnlyItsAnswers(t *testing.T) {
-	scope := &checker.Scope{Injected: []string{"kill-all", "kill-leader", "split", "compact+load", "mine"}, Injections: 7,
-		Skipped: make([]checker.SkippedFault, 70), SkippedChecks: []string{"votes"}, UntestedClasses: []string{"clock"},
+	scope := &record.Scope{Injected: []string{"kill-all", "kill-leader", "split", "compact+load", "mine"}, Injections: 7,
+		Skipped: make([]record.SkippedFault, 70), SkippedChecks: []string{"votes"}, UntestedClasses: []string{"clock"},
 		Keys: 5, PorcupineKeys: 5, LinearizableOps: 900, MembershipChanges: 1, Operations: []history.F{history.Read},
 		Refusals: &record.Refusals{Count: 464, MostFrequent: "not_leader"}, ExcuseCounts: map[string]int{"no-quorum": 2},
 		Disruptions: &record.Disruptions{Kills: 3, LeaderKills: 2, Partitions: 4, Failovers: map[int64]int{500: 2, 900: 1}}}
@@ -142,12 +143,12 @@ func TestAPassPrintsOnlyItsAnswers(t *testing.T) {
   failover     median 500ms, longest 900ms (3 measured)
   not tested   clock faults; 70 of 75 selected fault types
 `, summaryOf(&Terminal{Brief: true, Width: func() int { return 100 }},
-		checker.Report{Verdict: checker.Pass, Scope: scope}))
+		checker.Report{Verdict: record.Pass, Scope: scope}))
 }
 
 func TestLongLogLinesAreShortened(t *testing.T) {
 	line := "error:" + strings.Repeat("x", 300)
-	r := checker.Report{Verdict: checker.Violation, DistinctFailures: []checker.Failure{{Checker: checker.NameProcesses,
+	r := checker.Report{Verdict: record.Violation, DistinctFailures: []checker.Failure{{Checker: checker.NameProcesses,
 		Proof: []string{"n1 crashed.", line}, Suspects: []checker.Suspect{{Text: "A kill.", Log: []string{line}}}}}}
 	text := summaryOf(&Terminal{Brief: true, Width: func() int { return 80 }}, r)
 	require.Equal(t, 2, strings.Count(text, "error:x"), text)
@@ -158,7 +159,7 @@ func TestAdviceOnKnownFailuresIsOneLineAfterTheVerdict(t *testing.T) {
 	for link, lines := range map[string]int{"": 1, "https://example.com/1": 0} {
 		var out strings.Builder
 		screen := &Terminal{Out: &out, Program: "coup", Brief: true, Width: func() int { return 80 }}
-		r := checker.Report{Verdict: checker.Violation, DistinctFailures: []checker.Failure{{
+		r := checker.Report{Verdict: record.Violation, DistinctFailures: []checker.Failure{{
 			Signature: "crash: the log has a gap", Cause: "kill", Specific: true, Controlled: true, Known: link}}}
 		screen.Conclusion(runner.Conclusion{Dir: "dir", Report: r}, runner.Options{}, false)
 		before, after, _ := strings.Cut(out.String(), "VIOLATION")
@@ -170,11 +171,11 @@ func TestAdviceOnKnownFailuresIsOneLineAfterTheVerdict(t *testing.T) {
 
 // Catches a pass whose counts are cut off in favor of a remark.
 func TestABriefPassSaysWhatWasChecked(t *testing.T) {
-	scope := &checker.Scope{Injected: []string{"kill-all"}, Keys: 652, PorcupineKeys: 652, LinearizableOps: 10271,
+	scope := &record.Scope{Injected: []string{"kill-all"}, Keys: 652, PorcupineKeys: 652, LinearizableOps: 10271,
 		Leaders: 21, MembershipChanges: 10,
 		Refusals: &record.Refusals{Count: 4, Times: 2, MostFrequent: strings.Repeat("many words ", 100)}}
 	terminal := &Terminal{Program: "coup", Brief: true, Width: func() int { return 80 }}
-	text := summaryOf(terminal, checker.Report{Verdict: checker.Pass, Scope: scope})
+	text := summaryOf(terminal, checker.Report{Verdict: record.Pass, Scope: scope})
 	require.Contains(t, strings.Join(strings.Fields(text), " "), "10,271 operations on 652 keys, all checked by Porcupine")
 }
 
@@ -182,11 +183,11 @@ func TestABriefPassSaysWhatWasChecked(t *testing.T) {
 func TestABriefPassKeepsItsWarnings(t *testing.T) {
 	const warning = "Killed containers kept their unsynced writes, so a missing fsync would pass. To test power loss, " +
 		"use --disk-helper, and leave --lose-unsynced on."
-	scope := &checker.Scope{Injected: []string{"kill-all"},
+	scope := &record.Scope{Injected: []string{"kill-all"},
 		Refusals: &record.Refusals{Count: 4, Times: 2, MostFrequent: strings.Repeat("many words ", 100)}}
 	record.Warn(scope, warning)
 	terminal := &Terminal{Program: "coup", Brief: true, Width: func() int { return 80 }}
-	text := summaryOf(terminal, checker.Report{Verdict: checker.Pass, Scope: scope})
+	text := summaryOf(terminal, checker.Report{Verdict: record.Pass, Scope: scope})
 	require.Contains(t, strings.Join(strings.Fields(text), " "), warning)
 	require.LessOrEqual(t, strings.Count(text, "\n"), passLines)
 }
@@ -207,11 +208,11 @@ func TestAPanicKeepsTheStoresOwnFrames(t *testing.T) {
 			frames(1, "panic", "runtime/panic.go:860")),
 	} {
 		log := slices.Concat([]string{"panic: no leader", "", "goroutine 6 [running]:"}, above, own)
-		reason := checker.Reason{Verdict: checker.Violation, Checker: checker.NameProcesses, Text: "n1 exited.", Details: log}
+		reason := record.Reason{Verdict: record.Violation, Checker: checker.NameProcesses, Text: "n1 exited.", Details: log}
 		crash := checker.Failure{Title: "n1 crashed", Checker: checker.NameProcesses, Reasons: []int{0},
 			Proof: append([]string{reason.Text}, log[:12]...)}
 		screen := &Terminal{Brief: true, Width: func() int { return 80 }}
-		r := checker.Report{Verdict: checker.Violation, Reasons: []checker.Reason{reason},
+		r := checker.Report{Verdict: record.Violation, Reasons: []record.Reason{reason},
 			DistinctFailures: []checker.Failure{crash}}
 		text := fit(screen.verdictPassages("dir", r, report.Answers("dir", r)), 10)
 		require.Contains(t, text, "panic: no leader\n      server.(*Service).forward at server/service.go:8\n"+

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/run/runner"
 )
 
@@ -45,8 +46,8 @@ func TestWords(t *testing.T) {
 
 // Catches an order of reasons that hides the original cause, or mixes the reasons for different verdicts.
 func TestForemost(t *testing.T) {
-	hole := checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameCoverage}
-	interrupt := checker.Reason{Verdict: checker.Inconclusive, Checker: runner.NameRun}
-	broken := checker.Reason{Verdict: checker.Violation, Checker: checker.NameLinearizability}
-	require.Equal(t, []checker.Reason{broken, interrupt, hole}, foremost([]checker.Reason{broken, hole, interrupt}))
+	hole := record.Reason{Verdict: record.Inconclusive, Checker: checker.NameCoverage}
+	interrupt := record.Reason{Verdict: record.Inconclusive, Checker: runner.NameRun}
+	broken := record.Reason{Verdict: record.Violation, Checker: checker.NameLinearizability}
+	require.Equal(t, []record.Reason{broken, interrupt, hole}, foremost([]record.Reason{broken, hole, interrupt}))
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/internal/checker/doubt"
 	"coup/internal/format"
@@ -84,7 +85,7 @@ func (t *Terminal) Locations(dir string, r checker.Report) {
 // NextSteps prints the commands that explain the first violation of the run in dir and, for raftnode, draw it.
 func (t *Terminal) NextSteps(dir string, r checker.Report) {
 	for _, reason := range foremost(r.Reasons) {
-		if reason.At <= 0 || reason.Verdict == checker.Unavailable {
+		if reason.At <= 0 || reason.Verdict == record.Unavailable {
 			continue
 		}
 		if command := report.Moment(RelativePath(dir), reason.At); command != "" {
@@ -98,7 +99,7 @@ func (t *Terminal) NextSteps(dir string, r checker.Report) {
 // withoutGaps returns a report without its coverage gaps, unless it has no other reasons.
 func withoutGaps(r checker.Report) checker.Report {
 	others := slices.DeleteFunc(slices.Clone(r.Reasons),
-		func(r checker.Reason) bool { return r.Checker == checker.NameCoverage })
+		func(r record.Reason) bool { return r.Checker == checker.NameCoverage })
 	if len(others) > 0 {
 		r.Reasons = others
 	}
@@ -139,7 +140,7 @@ func (t *Terminal) Report(dir string, r checker.Report) {
 	r = format.Texts(r, format.Readable)
 	t.Printf("\n")
 	t.failovers(r.Failovers)
-	if r.Verdict == checker.Violation {
+	if r.Verdict == record.Violation {
 		t.Printf("%s", t.verdict(dir, r, a))
 		t.Checkers(r.Checkers)
 		t.Printf("\n")
@@ -162,7 +163,7 @@ func (t *Terminal) Soak(dir string, r checker.Report, growth []report.ScopeLine)
 }
 
 // inventory prints the lines of a scope that the answers lack.
-func (t *Terminal) inventory(a answers.Answers, s *checker.Scope) {
+func (t *Terminal) inventory(a answers.Answers, s *record.Scope) {
 	if s == nil {
 		return
 	}
@@ -172,7 +173,7 @@ func (t *Terminal) inventory(a answers.Answers, s *checker.Scope) {
 }
 
 // Scope prints what a verdict covers, in a few lines.
-func (t *Terminal) Scope(s *checker.Scope) {
+func (t *Terminal) Scope(s *record.Scope) {
 	for _, line := range report.ScopeLines(s, true) {
 		t.Printf("%s\n", t.labeled(line.Label, line.Text))
 	}
@@ -206,9 +207,9 @@ func (t *Terminal) Checkers(all []checker.Result) {
 		switch {
 		case result.Skipped:
 			mark, result.Summary = t.Paint(Dim, "-"), "skipped, nothing to compare"
-		case result.Verdict == checker.Inconclusive:
+		case result.Verdict == record.Inconclusive:
 			mark = t.Paint(Yellow, "?")
-		case result.Verdict != checker.Pass:
+		case result.Verdict != record.Pass:
 			mark = t.Paint(Red, "✗")
 		}
 		t.Printf("  %s %s\n", mark, t.Hanging(result.Name+": "+result.Summary, 4))
@@ -216,7 +217,7 @@ func (t *Terminal) Checkers(all []checker.Result) {
 }
 
 // Headline formats a verdict followed by its meaning.
-func (t *Terminal) Headline(v checker.Verdict, meaning string) string {
+func (t *Terminal) Headline(v record.Verdict, meaning string) string {
 	return fmt.Sprintf("%s  %s\n", t.Paint(VerdictColor(string(v)), strings.ToUpper(string(v))), meaning)
 }
 
@@ -258,15 +259,15 @@ func (t *Terminal) reasons(r checker.Report) (all []passage) {
 			all = append(all, newPassage(t.details(details), 1, essential))
 		}
 	}
-	var doubts []checker.Reason
+	var doubts []record.Reason
 	if t.Brief { // a run that has failed need not have tested enough
 		doubts = doubtsBesideFailure(weaker)
-		weaker = slices.DeleteFunc(weaker, func(r checker.Reason) bool { return r.Verdict == checker.Inconclusive })
+		weaker = slices.DeleteFunc(weaker, func(r record.Reason) bool { return r.Verdict == record.Inconclusive })
 	}
 	if len(weaker) > 0 {
 		all = append(all, newPassage(t.weakerReasons(weaker), 1, useful))
 	}
-	if len(doubts) > 0 && r.Verdict != checker.Harness {
+	if len(doubts) > 0 && r.Verdict != record.Harness {
 		all = append(all, newPassage(t.weakerReasons(doubts), 2, useful))
 	}
 	return all
@@ -289,12 +290,12 @@ func (t *Terminal) warnings(r checker.Report) (all []passage) {
 
 // doubtsBesideFailure returns the inconclusive reasons that may explain a failure or be a second one: data outside
 // {data}, an operation that never worked, or an unexplained exit. Beside a harness error, they only follow from that.
-func doubtsBesideFailure(weaker []checker.Reason) (doubts []checker.Reason) {
+func doubtsBesideFailure(weaker []record.Reason) (doubts []record.Reason) {
 	for _, r := range weaker {
 		switch {
-		case r.Verdict == checker.Harness:
+		case r.Verdict == record.Harness:
 			return nil
-		case r.Verdict != checker.Inconclusive:
+		case r.Verdict != record.Inconclusive:
 		case r.Checker == runner.NameProcesses, r.Checker == checker.NameAvailability, r.Doubt == doubt.DataElsewhere:
 			doubts = append(doubts, r)
 		}
@@ -315,7 +316,7 @@ func (t *Terminal) details(lines []string) string {
 
 // weakerReasons describes the findings that did not decide the verdict, so that they are not mistaken for further
 // violations. Coverage gaps are only counted.
-func (t *Terminal) weakerReasons(reasons []checker.Reason) string {
+func (t *Terminal) weakerReasons(reasons []record.Reason) string {
 	var b strings.Builder
 	shown, gaps, others := 0, 0, 0
 	for _, reason := range foremost(reasons) {
@@ -350,20 +351,20 @@ const mostDetails = 12
 
 // foremost orders the reasons within each verdict so that likely causes precede their consequences: the runner's own
 // findings first, and coverage gaps last. reasons must be sorted by severity.
-func foremost(reasons []checker.Reason) []checker.Reason {
+func foremost(reasons []record.Reason) []record.Reason {
 	reasons = slices.Clone(reasons)
 	for from := 0; from < len(reasons); {
 		to := from + 1
 		for to < len(reasons) && reasons[to].Verdict == reasons[from].Verdict {
 			to++
 		}
-		slices.SortStableFunc(reasons[from:to], func(a, b checker.Reason) int { return cmp.Compare(order(a), order(b)) })
+		slices.SortStableFunc(reasons[from:to], func(a, b record.Reason) int { return cmp.Compare(order(a), order(b)) })
 		from = to
 	}
 	return reasons
 }
 
-func order(r checker.Reason) int {
+func order(r record.Reason) int {
 	switch r.Checker {
 	case runner.NameInvariants, runner.NameLiveness, runner.NameProcesses, runner.NameRun:
 		return 0
@@ -374,7 +375,7 @@ func order(r checker.Reason) int {
 }
 
 // jointChanges prints the outcomes of concurrent membership changes.
-func (t *Terminal) jointChanges(rows []checker.CoverageRow) {
+func (t *Terminal) jointChanges(rows []progress.CoverageRow) {
 	for _, row := range rows {
 		if row.Joint != nil {
 			t.Printf("%s\n", t.Paragraph(fmt.Sprintf("%s: %s", faultname.Printed(row.Fault), row.Joint)))
@@ -384,17 +385,17 @@ func (t *Terminal) jointChanges(rows []checker.CoverageRow) {
 
 // VerdictColor returns the color of a verdict, or of a status such as "under way".
 func VerdictColor(verdict string) Style {
-	switch checker.Verdict(verdict) {
-	case checker.Pass:
+	switch record.Verdict(verdict) {
+	case record.Pass:
 		return Green
-	case checker.Violation, checker.Harness:
+	case record.Violation, record.Harness:
 		return Red
 	}
 	return Yellow
 }
 
 // recipe prints how each step of a recipe affected clients.
-func (t *Terminal) recipe(r *checker.Recipe) {
+func (t *Terminal) recipe(r *progress.Recipe) {
 	if r != nil {
 		t.Printf("%s%s\n", t.Table(r.Table()), t.Paragraph(r.Bound()))
 	}

@@ -9,14 +9,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 )
 
 // Catches a hint to draw the actions of a system that records none, and the loss of the other hint along with it.
 func TestOnlyRaftnodeGetsTheDiagramHint(t *testing.T) {
-	violation := checker.Report{Verdict: checker.Violation, Reasons: []checker.Reason{
-		{Verdict: checker.Violation, Checker: checker.NameLinearizability, At: time.Second}}}
+	violation := checker.Report{Verdict: record.Violation, Reasons: []record.Reason{
+		{Verdict: record.Violation, Checker: checker.NameLinearizability, At: time.Second}}}
 	for system, want := range map[string]bool{"raftnode": true, "etcd": false} {
 		dir := t.TempDir()
 		info := rundir.Info{Schema: 1, Versions: map[string]string{"coup": "v1", system: "v1"}}
@@ -31,11 +32,11 @@ func TestOnlyRaftnodeGetsTheDiagramHint(t *testing.T) {
 // Catches a verdict that is printed twice, and a late failure that an early verdict hides.
 func TestAProvenVerdictIsRepeatedOnlyIfItChanges(t *testing.T) {
 	lost := checker.Failure{Signature: "lost write"}
-	early := checker.Report{Verdict: checker.Violation, DistinctFailures: []checker.Failure{lost}}
+	early := checker.Report{Verdict: record.Violation, DistinctFailures: []checker.Failure{lost}}
 	crashed := early
 	crashed.DistinctFailures = []checker.Failure{lost, {Signature: "crash: exit status 2"}}
 	leftOver := early
-	leftOver.Reasons = []checker.Reason{{Verdict: checker.Harness, Text: "The cluster could not be removed."}}
+	leftOver.Reasons = []record.Reason{{Verdict: record.Harness, Text: "The cluster could not be removed."}}
 	for name, c := range map[string]struct {
 		final checker.Report
 		times int

@@ -58,7 +58,7 @@ type Facts struct {
 type Cluster struct {
 	Facts
 	Report checker.Report
-	In     string // see checker.Reason.In
+	In     string // see record.Reason.In
 }
 
 // A Run is the record of a run of several clusters.
@@ -72,19 +72,19 @@ type Run struct {
 }
 
 // isAboutPlan reports whether a reason is about how far a cluster got through its plan.
-func isAboutPlan(r checker.Reason) bool {
-	return r.Verdict == checker.Inconclusive && r.Anomaly == nil && !followsStarvation(r) &&
+func isAboutPlan(r record.Reason) bool {
+	return r.Verdict == record.Inconclusive && r.Anomaly == nil && !followsStarvation(r) &&
 		(r.Checker == checker.NameCoverage || r.Checker == checker.NameRun)
 }
 
 // isCutShort reports whether any correct system may get a reason if its cluster ends early.
-func isCutShort(r checker.Reason) bool {
-	return isAboutPlan(r) && r.Doubt == "" || len(judge.Lasting([]checker.Reason{r})) == 0
+func isCutShort(r record.Reason) bool {
+	return isAboutPlan(r) && r.Doubt == "" || len(judge.Lasting([]record.Reason{r})) == 0
 }
 
 // adverse returns what went wrong in the cluster, as opposed to what it did not test.
-func (c Cluster) adverse() []checker.Reason {
-	return slices.DeleteFunc(slices.Clone(c.Report.Reasons), func(r checker.Reason) bool {
+func (c Cluster) adverse() []record.Reason {
+	return slices.DeleteFunc(slices.Clone(c.Report.Reasons), func(r record.Reason) bool {
 		// A replay may be unable to inject a recorded fault.
 		unplayed := (c.Role == Confirmation || c.Role == Confined) && r.Checker == checker.NameRun
 		return r.Gap == record.GapCoverage || isCutShort(r) && (c.Stopped || unplayed)

@@ -8,95 +8,96 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/internal/checker/doubt"
 )
 
-func ending(f Facts, reasons ...checker.Reason) Cluster {
-	c := Cluster{Facts: f, Report: checker.Report{Verdict: checker.Pass, Reasons: reasons, Stats: checker.Stats{OK: 1}}}
+func ending(f Facts, reasons ...record.Reason) Cluster {
+	c := Cluster{Facts: f, Report: checker.Report{Verdict: record.Pass, Reasons: reasons, Stats: stats.Stats{OK: 1}}}
 	for _, r := range reasons {
-		c.Report.Verdict = checker.Worst(c.Report.Verdict, r.Verdict)
+		c.Report.Verdict = record.Worst(c.Report.Verdict, r.Verdict)
 	}
 	return c
 }
 
 func TestOnlyEvidenceDismissesAFailure(t *testing.T) {
-	outage := checker.Reason{Verdict: checker.Unavailable, Anomaly: &record.Anomaly{Kind: record.AnomalyOutage, Since: 5}}
-	exit := checker.Reason{Verdict: checker.Inconclusive, Anomaly: &record.Anomaly{Kind: record.AnomalyExit}}
-	unproven := checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameCoverage, Doubt: doubt.HealedEarly}
-	wrong := checker.Reason{Verdict: checker.Violation}
+	outage := record.Reason{Verdict: record.Unavailable, Anomaly: &record.Anomaly{Kind: record.AnomalyOutage, Since: 5}}
+	exit := record.Reason{Verdict: record.Inconclusive, Anomaly: &record.Anomaly{Kind: record.AnomalyExit}}
+	unproven := record.Reason{Verdict: record.Inconclusive, Checker: checker.NameCoverage, Doubt: doubt.HealedEarly}
+	wrong := record.Reason{Verdict: record.Violation}
 	recovered, refused := Facts{Smaller: true, LastChange: 9}, Facts{Outside: []string{"/var/lib"}}
 	for name, c := range map[string]struct {
 		facts  Facts
-		reason checker.Reason
+		reason record.Reason
 		passes int
-		want   checker.Verdict
+		want   record.Verdict
 	}{
-		"too few nodes for a while":   {recovered, outage, 2, checker.Pass},
-		"only one pass":               {recovered, outage, 1, checker.Inconclusive},
-		"an outage that never ends":   {Facts{Smaller: true, LastChange: 4}, outage, 3, checker.Inconclusive},
-		"an exit of a smaller one":    {recovered, exit, 3, checker.Inconclusive},
-		"wrong data of a smaller one": {recovered, wrong, 3, checker.Violation},
-		"an overloaded machine":       {Facts{Starved: true, LastChange: 9}, outage, 3, checker.Inconclusive},
-		"no doubt":                    {Facts{}, outage, 0, checker.Unavailable},
-		"an unproven recovery":        {Facts{}, unproven, 0, checker.Inconclusive},
-		"a refused write":             {refused, exit, 3, checker.Inconclusive},
-		"a write without a replay":    {refused, wrong, 0, checker.Inconclusive},
+		"too few nodes for a while":   {recovered, outage, 2, record.Pass},
+		"only one pass":               {recovered, outage, 1, record.Inconclusive},
+		"an outage that never ends":   {Facts{Smaller: true, LastChange: 4}, outage, 3, record.Inconclusive},
+		"an exit of a smaller one":    {recovered, exit, 3, record.Inconclusive},
+		"wrong data of a smaller one": {recovered, wrong, 3, record.Violation},
+		"an overloaded machine":       {Facts{Starved: true, LastChange: 9}, outage, 3, record.Inconclusive},
+		"no doubt":                    {Facts{}, outage, 0, record.Unavailable},
+		"an unproven recovery":        {Facts{}, unproven, 0, record.Inconclusive},
+		"a refused write":             {refused, exit, 3, record.Inconclusive},
+		"a write without a replay":    {refused, wrong, 0, record.Inconclusive},
 	} {
 		c.facts.Number, c.facts.Role = 2, Additional
 		r := Run{Workers: 1, Clusters: []Cluster{ending(Facts{Number: 1}), ending(c.facts, c.reason)}}
 		for i := range c.passes {
 			r.Clusters = append(r.Clusters, ending(Facts{Number: 3 + i, Role: Confirmation, Confirms: 2}))
 		}
-		require.NotEqual(t, checker.Pass, r.Verdict().Verdict, "%s: it may have been a rare bug", name)
+		require.NotEqual(t, record.Pass, r.Verdict().Verdict, "%s: it may have been a rare bug", name)
 		if again := c.facts; again.Smaller {
 			again.Number, again.Role, again.Confirms = 9, Confined, 2
 			r.Clusters = append(r.Clusters, ending(again, c.reason))
 		}
 		require.Equal(t, c.want, r.Verdict().Verdict, name)
 		r.Workers, r.Clusters[1].Role, r.Clusters[1].Worker = 2, Planned, 1
-		require.NotEqual(t, checker.Pass, r.Verdict().Verdict, "%s: the worker has not tested its faults", name)
+		require.NotEqual(t, record.Pass, r.Verdict().Verdict, "%s: the worker has not tested its faults", name)
 	}
 }
 
 func TestAKnownFailureDoesNotExcuseADoubtBesideIt(t *testing.T) {
-	known := ending(Facts{Number: 1}, checker.Reason{Verdict: checker.Violation})
+	known := ending(Facts{Number: 1}, record.Reason{Verdict: record.Violation})
 	known.Report.DistinctFailures = []checker.Failure{{Known: "link"}}
 	r := Run{KeepGoing: true, Workers: 1, Clusters: []Cluster{known, ending(Facts{Number: 2, Took: time.Minute})}}
-	require.Equal(t, checker.Pass, r.Verdict().Verdict)
-	for _, beside := range []checker.Reason{{Checker: checker.NameProcesses},
+	require.Equal(t, record.Pass, r.Verdict().Verdict)
+	for _, beside := range []record.Reason{{Checker: checker.NameProcesses},
 		{Checker: checker.NameCoverage, Doubt: doubt.Unproven}, {Checker: checker.NameRun, Doubt: doubt.Stalled}} {
-		beside.Verdict = checker.Inconclusive
+		beside.Verdict = record.Inconclusive
 		r.Clusters[0].Report.Reasons = append(known.Report.Reasons, beside)
-		require.Equal(t, checker.Inconclusive, r.Verdict().Verdict, beside)
+		require.Equal(t, record.Inconclusive, r.Verdict().Verdict, beside)
 	}
 }
 
 func TestAKnownAnomalyDoesNotExcuseAStall(t *testing.T) {
-	ended := checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameRun, Text: "Interrupted after 2m0s."}
+	ended := record.Reason{Verdict: record.Inconclusive, Checker: checker.NameRun, Text: "Interrupted after 2m0s."}
 	for name, counts := range map[string]bool{checker.NameLinearizability: true, checker.NameProcesses: false} {
 		c := Cluster{Facts: Facts{Stalled: true}}
-		c.Report.DistinctFailures = []checker.Failure{{Verdict: checker.Violation, Checker: name, Known: "x"}}
+		c.Report.DistinctFailures = []checker.Failure{{Verdict: record.Violation, Checker: name, Known: "x"}}
 		require.Equal(t, counts, c.bears(ended, true), name)
 	}
 }
 
 func TestARefusedWriteExplainsOnlyWhatRecursConfined(t *testing.T) {
-	crash := []checker.Reason{{Verdict: checker.Violation, Checker: checker.NameProcesses}}
-	wrong := []checker.Reason{{Verdict: checker.Violation, Checker: checker.NameLinearizability}}
+	crash := []record.Reason{{Verdict: record.Violation, Checker: checker.NameProcesses}}
+	wrong := []record.Reason{{Verdict: record.Violation, Checker: checker.NameLinearizability}}
 	for name, c := range map[string]struct {
-		first, confined []checker.Reason
-		want            checker.Verdict
+		first, confined []record.Reason
+		want            record.Verdict
 	}{
-		"it needs the file": {crash, crash, checker.Pass},
-		"a rare crash":      {crash, nil, checker.Inconclusive},
-		"another failure":   {crash, wrong, checker.Inconclusive},
-		"wrong data":        {wrong, wrong, checker.Inconclusive},
+		"it needs the file": {crash, crash, record.Pass},
+		"a rare crash":      {crash, nil, record.Inconclusive},
+		"another failure":   {crash, wrong, record.Inconclusive},
+		"wrong data":        {wrong, wrong, record.Inconclusive},
 	} {
 		r := Run{Workers: 1, Clusters: []Cluster{ending(Facts{Number: 1}),
 			ending(Facts{Number: 2, Role: Additional, Outside: []string{"/run"}}, c.first...)}}
 		for number, role := r.Pending(); number > 0; number, role = r.Pending() {
 			r.Clusters = append(r.Clusters, ending(Facts{Number: len(r.Clusters) + 1, Role: role, Confirms: number},
-				map[Role][]checker.Reason{Confined: c.confined}[role]...))
+				map[Role][]record.Reason{Confined: c.confined}[role]...))
 		}
 		require.Equal(t, c.want, r.Verdict().Verdict, name)
 	}
@@ -107,8 +108,8 @@ func TestInheritedFilesPutInDoubtOnlyWhatAControlShowsToo(t *testing.T) {
 		if signature == "" {
 			return ending(f)
 		}
-		c := ending(f, checker.Reason{Verdict: checker.Violation})
-		c.Report.DistinctFailures = []checker.Failure{{Verdict: checker.Violation, Signature: signature}}
+		c := ending(f, record.Reason{Verdict: record.Violation})
+		c.Report.DistinctFailures = []checker.Failure{{Verdict: record.Violation, Signature: signature}}
 		return c
 	}
 	const wrong, crash = "value that nobody wrote", "crash: bad snapshot"
@@ -134,19 +135,19 @@ func TestInheritedFilesPutInDoubtOnlyWhatAControlShowsToo(t *testing.T) {
 }
 
 func TestAKnownFailureThatEndsEveryCluster(t *testing.T) {
-	exit := []checker.Reason{{Verdict: checker.Inconclusive, Checker: checker.NameProcesses}}
+	exit := []record.Reason{{Verdict: record.Inconclusive, Checker: checker.NameProcesses}}
 	for name, c := range map[string]struct {
 		implied bool
 		lasted  time.Duration
-		beside  []checker.Reason
-		want    checker.Verdict
+		beside  []record.Reason
+		want    record.Verdict
 	}{
-		"late":                         {true, time.Minute, nil, checker.Pass},
-		"early":                        {true, 29 * time.Second, nil, checker.Inconclusive},
-		"beside an unexplained exit":   {true, time.Minute, exit, checker.Inconclusive},
-		"the user asked to keep going": {false, time.Minute, nil, checker.Inconclusive},
+		"late":                         {true, time.Minute, nil, record.Pass},
+		"early":                        {true, 29 * time.Second, nil, record.Inconclusive},
+		"beside an unexplained exit":   {true, time.Minute, exit, record.Inconclusive},
+		"the user asked to keep going": {false, time.Minute, nil, record.Inconclusive},
 	} {
-		crash := checker.Reason{Verdict: checker.Violation, Checker: checker.NameProcesses}
+		crash := record.Reason{Verdict: record.Violation, Checker: checker.NameProcesses}
 		known := ending(Facts{Number: 1, Took: time.Minute, Lasted: c.lasted}, append(c.beside, crash)...)
 		known.Report.DistinctFailures = []checker.Failure{{Known: "link"}}
 		r := Run{KeepGoing: true, Implied: c.implied, Workers: 1, Duration: 2 * time.Minute, Clusters: []Cluster{known}}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"coup/checker"
+	"coup/checker/record"
 )
 
 // A rare bug passes its confirmations too. So refused writes or fewer nodes explain a failure only if it comes and goes
@@ -16,8 +17,8 @@ func (c Cluster) mayNeedWrites() bool {
 }
 
 func (c Cluster) returnedWrongData() bool {
-	return !c.neverServed() && slices.ContainsFunc(c.adverse(), func(r checker.Reason) bool {
-		return r.Verdict == checker.Violation && r.Checker != checker.NameProcesses
+	return !c.neverServed() && slices.ContainsFunc(c.adverse(), func(r record.Reason) bool {
+		return r.Verdict == record.Violation && r.Checker != checker.NameProcesses
 	})
 }
 
@@ -26,7 +27,7 @@ func (c Cluster) returnedWrongData() bool {
 func (c Cluster) MayNeedNodes() bool { return c.Smaller && c.neverServed() || c.mayOnlyLackQuorum() }
 
 func (c Cluster) mayOnlyLackQuorum() bool {
-	return c.Smaller && !slices.ContainsFunc(c.adverse(), func(r checker.Reason) bool { return !c.mayLackQuorum(r) })
+	return c.Smaller && !slices.ContainsFunc(c.adverse(), func(r record.Reason) bool { return !c.mayLackQuorum(r) })
 }
 
 // recurrencesNeeded returns in how many confined replays a failure must recur. A replay of an outage takes long.

@@ -49,7 +49,7 @@ func (r Run) Rule(c Cluster) Ruling {
 		return Ruling{Unneeded, "it was a control without faults"}
 	case c.Role == Confined:
 		return r.ruleConfined(c)
-	case c.Role != Planned && len(c.adverse()) == 0 && c.Report.Verdict != checker.Pass:
+	case c.Role != Planned && len(c.adverse()) == 0 && c.Report.Verdict != record.Pass:
 		return Ruling{Unneeded, "it tested too little"}
 	case r.mayHaveInherited(c):
 		return Ruling{Open, outside.Describe(r.inherited(c)) + ", and with the files that earlier clusters have left " +
@@ -71,14 +71,14 @@ func (r Run) Rule(c Cluster) Ruling {
 // slow machine can make a correct system return wrong data, or crash once it has served.
 func (r Run) doubt(c Cluster) string {
 	adverse := c.adverse()
-	violated := slices.ContainsFunc(adverse, func(r checker.Reason) bool { return r.Verdict == checker.Violation })
+	violated := slices.ContainsFunc(adverse, func(r record.Reason) bool { return r.Verdict == record.Violation })
 	// A stall has already excused the outage of a planned cluster, which it would have shown by itself.
-	slow := c.Role == Additional || c.Report.Verdict == checker.Inconclusive &&
-		slices.ContainsFunc(adverse, func(r checker.Reason) bool { return r.Checker == checker.NameAvailability })
+	slow := c.Role == Additional || c.Report.Verdict == record.Inconclusive &&
+		slices.ContainsFunc(adverse, func(r record.Reason) bool { return r.Checker == checker.NameAvailability })
 	switch {
 	case len(adverse) == 0, c.Confirms > 0, r.KeepGoing && c.failed() && !c.hasNewFailure():
 		return ""
-	case c.Role == Planned && !slices.ContainsFunc(adverse, func(r checker.Reason) bool { return !isAboutPlan(r) }):
+	case c.Role == Planned && !slices.ContainsFunc(adverse, func(r record.Reason) bool { return !isAboutPlan(r) }):
 		return ""
 	case len(c.Outside) > 0:
 		return outside.Describe(c.Outside)
@@ -86,20 +86,20 @@ func (r Run) doubt(c Cluster) string {
 		return "it had only " + format.Of(c.Nodes, "node")
 	case c.Starved && !violated && slow:
 		return "the machine was overloaded"
-	case c.Report.Verdict == checker.Inconclusive && slices.ContainsFunc(adverse, followsStarvation):
+	case c.Report.Verdict == record.Inconclusive && slices.ContainsFunc(adverse, followsStarvation):
 		return "its nodes were starved of CPU"
 	}
 	return ""
 }
 
-func followsStarvation(r checker.Reason) bool { return r.Doubt == doubt.Starved }
+func followsStarvation(r record.Reason) bool { return r.Doubt == doubt.Starved }
 
 func (c Cluster) neverServed() bool { return c.Report.Stats.OK == 0 }
 
-func (c Cluster) mayLackQuorum(r checker.Reason) bool {
+func (c Cluster) mayLackQuorum(r record.Reason) bool {
 	switch a := r.Anomaly; {
 	case a == nil:
-		return isAboutPlan(r) || r.Checker == checker.NameAvailability && (r.More > 0 || r.Verdict == checker.Inconclusive)
+		return isAboutPlan(r) || r.Checker == checker.NameAvailability && (r.More > 0 || r.Verdict == record.Inconclusive)
 	case a.Kind == record.AnomalyOutage:
 		return max(c.LastRead, c.LastChange) > max(a.Since, r.At)
 	case a.Kind == record.AnomalyOperationOutage:
@@ -119,7 +119,7 @@ func (r Run) replays(of Cluster, role Role) []Cluster {
 }
 
 func (r Run) passes(of Cluster) int {
-	return len(slices.DeleteFunc(r.confirmations(of), func(c Cluster) bool { return c.Report.Verdict != checker.Pass }))
+	return len(slices.DeleteFunc(r.confirmations(of), func(c Cluster) bool { return c.Report.Verdict != record.Pass }))
 }
 
 // recurs reports whether a confirmation has shown the failure of a cluster, which must have an adverse reason.
@@ -130,7 +130,7 @@ func (r Run) recurs(of Cluster) bool {
 	}
 	want := of.adverse()[0]
 	return slices.ContainsFunc(r.confirmations(of), func(c Cluster) bool {
-		return slices.ContainsFunc(c.adverse(), func(again checker.Reason) bool {
+		return slices.ContainsFunc(c.adverse(), func(again record.Reason) bool {
 			return again.Verdict == want.Verdict && again.Checker == want.Checker
 		})
 	})

@@ -11,9 +11,9 @@ import (
 )
 
 func TestAStarvedClusterIsReplayedOnce(t *testing.T) {
-	starved := checker.Reason{Verdict: record.Inconclusive, Checker: checker.NameRun, Doubt: doubt.Starved}
-	outage := checker.Reason{Verdict: record.Unavailable, Checker: checker.NameRun}
-	for want, again := range map[record.Verdict][]checker.Reason{record.Inconclusive: nil, record.Unavailable: {outage}} {
+	starved := record.Reason{Verdict: record.Inconclusive, Checker: checker.NameRun, Doubt: doubt.Starved}
+	outage := record.Reason{Verdict: record.Unavailable, Checker: checker.NameRun}
+	for want, again := range map[record.Verdict][]record.Reason{record.Inconclusive: nil, record.Unavailable: {outage}} {
 		r := Run{Workers: 1, Clusters: []Cluster{ending(Facts{Number: 1}, starved)}}
 		number, role := r.Pending()
 		require.Equal(t, 1, number)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/checker/doubt"
 	"coup/internal/cluster/outside"
 	"coup/internal/judge/failure"
@@ -24,10 +25,10 @@ func (r Run) Occurrences() []checker.Failure {
 }
 
 // occurrences also returns the reason that proves each failure.
-func (r Run) occurrences() (all []checker.Failure, proofs []checker.Reason) {
+func (r Run) occurrences() (all []checker.Failure, proofs []record.Reason) {
 	for _, c := range r.counted() {
 		for _, f := range c.Report.DistinctFailures {
-			proof := checker.Reason{Checker: f.Checker, Text: f.Title}
+			proof := record.Reason{Checker: f.Checker, Text: f.Title}
 			if len(f.Reasons) > 0 && f.Reasons[0] < len(c.Report.Reasons) {
 				proof = c.Report.Reasons[f.Reasons[0]]
 			}
@@ -67,10 +68,10 @@ func (r Run) TestedEnough(worker int) bool {
 // testedEnough reports whether the cluster met all requirements of a run, apart from having failures, and whether all
 // its anomalies were classified.
 func (c Cluster) testedEnough() bool {
-	return !c.Partial && !slices.ContainsFunc(c.Report.Reasons, func(r checker.Reason) bool {
+	return !c.Partial && !slices.ContainsFunc(c.Report.Reasons, func(r record.Reason) bool {
 		return !failure.IsSymptom(r) || failure.HidesSymptoms(r) ||
 			// These end a run early, and the verdict then omits its coverage gaps.
-			r.Checker == checker.NameProcesses || r.Verdict == checker.Unavailable && r.Checker != checker.NameCrashPoints
+			r.Checker == checker.NameProcesses || r.Verdict == record.Unavailable && r.Checker != checker.NameCrashPoints
 	}) && !slices.ContainsFunc(c.Report.Checkers, func(r checker.Result) bool {
 		return r.Name == checker.NameCoverage && r.Skipped
 	})
@@ -88,7 +89,7 @@ func (r Run) everyWorker(holds func(worker int) bool) bool {
 
 // bears reports whether a reason of the cluster, other than a failure, bears on the verdict of the run. enough says
 // whether the clusters together have tested enough.
-func (c Cluster) bears(reason checker.Reason, enough bool) bool {
+func (c Cluster) bears(reason record.Reason, enough bool) bool {
 	switch {
 	case failure.IsSymptom(reason):
 		return len(c.Report.DistinctFailures) == 0
@@ -96,7 +97,7 @@ func (c Cluster) bears(reason checker.Reason, enough bool) bool {
 		return true
 	case c.Stalled && reason.Checker == checker.NameRun: // an anomaly in the history does not explain a stall
 		return !slices.ContainsFunc(c.Report.DistinctFailures, func(f checker.Failure) bool {
-			return f.Verdict == checker.Unavailable || f.Checker == checker.NameProcesses
+			return f.Verdict == record.Unavailable || f.Checker == checker.NameProcesses
 		})
 	}
 	madeUp := enough && (reason.Gap != "" || reason.Checker == checker.NameRun) // such as an untested essential
@@ -104,11 +105,11 @@ func (c Cluster) bears(reason checker.Reason, enough bool) bool {
 }
 
 // gapsOf returns the reasons other than failures for which a cluster keeps the run from passing.
-func (r Run) gapsOf(c Cluster, enough bool) (gaps []checker.Reason) {
+func (r Run) gapsOf(c Cluster, enough bool) (gaps []record.Reason) {
 	switch standing := r.Rule(c).Standing; {
 	case standing == Open, standing == Dismissed && c.Role == Planned: // it has not tested what it was to
 		first := c.adverse()[0]
-		return []checker.Reason{{Verdict: checker.Inconclusive, Checker: checker.NameRun, Text: r.Explain(c),
+		return []record.Reason{{Verdict: record.Inconclusive, Checker: checker.NameRun, Text: r.Explain(c),
 			Anomaly: first.Anomaly, Details: first.Details, In: c.In, Doubt: doubt.UnconfirmedCluster}}
 	case standing != Counts:
 		return nil
@@ -117,9 +118,9 @@ func (r Run) gapsOf(c Cluster, enough bool) (gaps []checker.Reason) {
 	default:
 		gaps = c.adverse()
 	}
-	gaps = slices.DeleteFunc(gaps, func(reason checker.Reason) bool { return !c.bears(reason, enough) })
+	gaps = slices.DeleteFunc(gaps, func(reason record.Reason) bool { return !c.bears(reason, enough) })
 	if c.Stopped && c.Role == Planned && len(r.Occurrences()) == 0 {
-		gaps = append(gaps, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameRun,
+		gaps = append(gaps, record.Reason{Verdict: record.Inconclusive, Checker: checker.NameRun,
 			Text: "It was stopped, because another cluster seemed to fail."})
 	}
 	for i := range gaps {
@@ -140,9 +141,9 @@ func (r Run) sufficesAsOneRun() bool {
 }
 
 // gaps returns the reasons for which the run cannot pass that belong to no cluster.
-func (r Run) gaps(enough bool) (gaps []checker.Reason) {
+func (r Run) gaps(enough bool) (gaps []record.Reason) {
 	inconclusive := func(text string) {
-		gaps = append(gaps, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameCoverage, Text: text})
+		gaps = append(gaps, record.Reason{Verdict: record.Inconclusive, Checker: checker.NameCoverage, Text: text})
 	}
 	switch {
 	case r.Unfinished != "":
@@ -164,7 +165,7 @@ func (r Run) fails(f checker.Failure) bool { return isNew(f) || !r.KeepGoing }
 // Outcome returns the outcome of the run. Each part has the reasons that count, and a bug counts in only one cluster.
 func (r Run) Outcome() outcome.Outcome {
 	all, proofs := r.occurrences()
-	proven := map[string][]checker.Reason{} // by Cluster.In
+	proven := map[string][]record.Reason{} // by Cluster.In
 	for _, group := range failure.Distinguish(all) {
 		if first := all[group[0]]; r.fails(first) {
 			proven[first.In] = append(proven[first.In], proofs[group[0]])
@@ -185,18 +186,18 @@ func (r Run) Outcome() outcome.Outcome {
 // clusters probably showed.
 func (r Run) Verdict() checker.Report {
 	whole := r.Outcome()
-	report := checker.Report{Verdict: whole.Verdict, Reasons: []checker.Reason{}}
+	report := checker.Report{Verdict: whole.Verdict, Reasons: []record.Reason{}}
 	for _, part := range whole.Parts {
 		report.Reasons = append(report.Reasons, part.Reasons...)
 	}
-	slices.SortStableFunc(report.Reasons, func(a, b checker.Reason) int { return checker.Compare(a.Verdict, b.Verdict) })
+	slices.SortStableFunc(report.Reasons, func(a, b record.Reason) int { return record.Compare(a.Verdict, b.Verdict) })
 	all, proofs := r.occurrences()
 	for _, group := range failure.Distinguish(all) {
 		f := all[group[0]]
 		for _, i := range group[1:] {
 			f.Symptoms += all[i].Symptoms
 		}
-		if isProof := func(r checker.Reason) bool { return r.In == f.In && r.Text == proofs[group[0]].Text }; r.fails(f) {
+		if isProof := func(r record.Reason) bool { return r.In == f.In && r.Text == proofs[group[0]].Text }; r.fails(f) {
 			f.Reasons = []int{slices.IndexFunc(report.Reasons, isProof)}
 		}
 		report.DistinctFailures = append(report.DistinctFailures, f)
@@ -210,7 +211,7 @@ func (r Run) Decisive() int {
 	for _, has := range []func(Cluster) bool{Cluster.hasNewFailure, Cluster.failed} {
 		if found := slices.DeleteFunc(r.counted(), func(c Cluster) bool { return !has(c) }); len(found) > 0 {
 			return slices.MinFunc(found, func(a, b Cluster) int {
-				return checker.Compare(a.Report.Verdict, b.Report.Verdict)
+				return record.Compare(a.Report.Verdict, b.Report.Verdict)
 			}).Number
 		}
 	}
@@ -219,16 +220,16 @@ func (r Run) Decisive() int {
 
 // Beside returns what the other clusters add to the reasons of the decisive one. If that has failed, its verdict
 // stands, and they only point to what else went wrong.
-func (r Run) Beside(decisive Cluster) (added []checker.Reason) {
+func (r Run) Beside(decisive Cluster) (added []record.Reason) {
 	for _, reason := range r.Verdict().Reasons {
 		if reason.In == decisive.In || decisive.failed() && reason.In == "" {
 			continue
 		}
 		if failure.IsSymptom(reason) {
-			reason = checker.Reason{Verdict: checker.Inconclusive, In: reason.In, Anomaly: reason.Anomaly,
+			reason = record.Reason{Verdict: record.Inconclusive, In: reason.In, Anomaly: reason.Anomaly,
 				Text: "Another cluster has failed too: " + reason.Text, Details: reason.Details}
 		} else if decisive.failed() {
-			reason.Verdict = checker.Inconclusive
+			reason.Verdict = record.Inconclusive
 		}
 		reason.Checker, reason.Rule, reason.In = checker.NameRun, "", cmp.Or(reason.In, ".")
 		added = append(added, reason)

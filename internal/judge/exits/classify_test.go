@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/checker/excuses"
 	"coup/systems"
@@ -23,13 +23,13 @@ var (
 func atZero(time.Time) time.Duration { return 0 }
 
 // classify records and diagnoses an exit. Its verdict is Violation for a crash, and otherwise Harness.
-func classify(patterns systems.ExitPatterns, d cluster.Death, log []string) checker.Reason {
+func classify(patterns systems.ExitPatterns, d cluster.Death, log []string) record.Reason {
 	d.Log = log
 	i := Rules{Patterns: Patterns(patterns)}.Incident(d, atZero)
 	e := exit{Symptom: excuses.Symptom{Incident: i}, diagnosis: diagnose(*i.Exit, i.Log, Patterns(patterns))}
-	reason := checker.Reason{Verdict: checker.Harness, Text: e.describe(), Details: e.excerpt}
+	reason := record.Reason{Verdict: record.Harness, Text: e.describe(), Details: e.excerpt}
 	if e.crashed {
-		reason.Verdict = checker.Violation
+		reason.Verdict = record.Violation
 	}
 	return reason
 }
@@ -40,23 +40,23 @@ func TestClassify(t *testing.T) {
 	for _, test := range []struct {
 		name string
 		log  []string
-		want checker.Verdict
+		want record.Verdict
 	}{
 		{"broken invariant", []string{`{"level":"ERROR","err":"raft: broken invariant: two leaders in term 4"}`, "bye"},
-			checker.Violation},
-		{"panic", []string{"panic: runtime error: index out of range", "goroutine 1 [running]:"}, checker.Violation},
-		{"the runtime gives up", []string{"fatal error: concurrent map writes"}, checker.Violation},
-		{"a log that does not read back", []string{"store: corrupt entry at 17"}, checker.Violation},
+			record.Violation},
+		{"panic", []string{"panic: runtime error: index out of range", "goroutine 1 [running]:"}, record.Violation},
+		{"the runtime gives up", []string{"fatal error: concurrent map writes"}, record.Violation},
+		{"a log that does not read back", []string{"store: corrupt entry at 17"}, record.Violation},
 		{"a store that is asked for what it must not do",
 			[]string{"replica: truncating the log to 410: store: refusing to compact: the snapshot at 407 does not cover entry 410"},
-			checker.Violation},
+			record.Violation},
 		{"an invariant, then no space", []string{"no space left on device", "raft: broken invariant: gap"},
-			checker.Violation},
-		{"no port", []string{"listen tcp :8080: bind: address already in use"}, checker.Harness},
-		{"no space, and a panic over it", []string{"panic: write: no space left on device"}, checker.Harness},
-		{"killed by the machine", nil, checker.Harness},
-		{"the name of its directory", []string{"node starts in runs/corruption"}, checker.Harness},
-		{"killed by the machine at work", []string{"serving"}, checker.Harness},
+			record.Violation},
+		{"no port", []string{"listen tcp :8080: bind: address already in use"}, record.Harness},
+		{"no space, and a panic over it", []string{"panic: write: no space left on device"}, record.Harness},
+		{"killed by the machine", nil, record.Harness},
+		{"the name of its directory", []string{"node starts in runs/corruption"}, record.Harness},
+		{"killed by the machine at work", []string{"serving"}, record.Harness},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			reason := classify(patterns, cluster.Death{Node: "n2", Exit: "exit status 2"}, test.log)
@@ -88,68 +88,68 @@ func TestACrashOutweighsEarlierErrors(t *testing.T) {
 	const caused = "\n\nThe above exception was the direct cause of the following exception:\n\n"
 	for _, c := range []struct {
 		name, exit, log string
-		want            checker.Verdict
+		want            record.Verdict
 		wantText        string
 	}{
-		{"Go", "exit status 2", "panic: index out of range\n\ngoroutine 1 [running]:", checker.Violation,
+		{"Go", "exit status 2", "panic: index out of range\n\ngoroutine 1 [running]:", record.Violation,
 			"panic: index out of range"},
 		{"Go, full disk", "exit status 2", "panic: write: no space left on device\n\ngoroutine 1 [running]:",
-			checker.Harness, "no space left"},
+			record.Harness, "no space left"},
 		{"Go, which gives up after it told of a full disk", "exit status 2",
-			"cannot save: no space left on device\npanic: cannot save", checker.Harness, "panic: cannot save"},
+			"cannot save: no space left on device\npanic: cannot save", record.Harness, "panic: cannot save"},
 		{"Go, by a signal", "exit status 2",
 			"SIGSEGV: segmentation violation\nPC=0x47c3a1 m=0 sigcode=0\n\ngoroutine 0 gp=0x1 [idle]:",
-			checker.Violation, "SIGSEGV"},
-		{"Python", "exit status 1", python + "KeyError: 'k7'", checker.Violation, "KeyError: 'k7'"},
-		{"Python, no port", "exit status 1", python + "OSError: [Errno 98] Address already in use", checker.Harness,
+			record.Violation, "SIGSEGV"},
+		{"Python", "exit status 1", python + "KeyError: 'k7'", record.Violation, "KeyError: 'k7'"},
+		{"Python, no port", "exit status 1", python + "OSError: [Errno 98] Address already in use", record.Harness,
 			"Address already in use"},
 		{"Python, in a handler", "exit status 1", python + "FileNotFoundError: [Errno 2] No such file or directory: 'x'" +
-			handled + python + "KeyError: 'k7'", checker.Violation, "KeyError"},
+			handled + python + "KeyError: 'k7'", record.Violation, "KeyError"},
 		{"Python, by a cause", "exit status 1", python + "OSError: [Errno 28] No space left on device" + caused + python +
-			"RuntimeError: cannot save", checker.Harness, "cannot save"},
+			"RuntimeError: cannot save", record.Harness, "cannot save"},
 		{"Python, not installed", "exit status 1", python + "ModuleNotFoundError: No module named 'redis'",
-			checker.Harness, "redis"},
+			record.Harness, "redis"},
 		{"Python, an exception long ago", "exit status 1", python + "ConnectionResetError: [Errno 104]" +
-			strings.Repeat("\nserved", 100), checker.Harness, "last log line: served"},
-		{"Python, killed by the machine", "signal: killed", python + "ConnectionResetError: [Errno 104]", checker.Harness,
+			strings.Repeat("\nserved", 100), record.Harness, "last log line: served"},
+		{"Python, killed by the machine", "signal: killed", python + "ConnectionResetError: [Errno 104]", record.Harness,
 			"ConnectionResetError"},
 		{"Java", "exit status 1", "Exception in thread \"main\" java.lang.IllegalStateException: gap in the log\n" + java,
-			checker.Violation, "gap in the log"},
+			record.Violation, "gap in the log"},
 		{"Java, logged", "exit status 1", "ERROR it ends\njava.lang.IllegalStateException: gap in the log\n" + java,
-			checker.Violation, "gap in the log"},
+			record.Violation, "gap in the log"},
 		{"Java, full disk", "exit status 1", "Exception in thread \"main\" java.io.UncheckedIOException: x\n" + java +
-			"Caused by: java.io.IOException: No space left on device\n" + java, checker.Harness, "x"},
+			"Caused by: java.io.IOException: No space left on device\n" + java, record.Harness, "x"},
 		{"Java's machine", "exit status 134",
 			"#\n# A fatal error has been detected by the Java Runtime Environment:\n#\n#  SIGSEGV (0xb)",
-			checker.Violation, "fatal error"},
+			record.Violation, "fatal error"},
 		{"Rust", "exit status 101", "thread 'main' panicked at src/main.rs:5:9:\nindex out of bounds\nnote: run with",
-			checker.Violation, "index out of bounds"},
+			record.Violation, "index out of bounds"},
 		{"Rust, no port", "exit status 101",
 			"thread 'main' panicked at src/main.rs:5:9:\nOs { code: 98, message: \"Address already in use\" }",
-			checker.Harness, "Address"},
+			record.Harness, "Address"},
 		{"C++", "signal: aborted",
 			"terminate called after throwing an instance of 'std::out_of_range'\n  what():  vector::at",
-			checker.Violation, "out_of_range"},
+			record.Violation, "out_of_range"},
 		{"C++, no memory", "signal: aborted (core dumped)",
 			"terminate called after throwing an instance of 'std::bad_alloc'\n  what():  std::bad_alloc",
-			checker.Harness, "bad_alloc"},
-		{"a signal", "signal: segmentation fault", "serving", checker.Violation, "last log line: serving"},
-		{"a signal, and silence", "signal: aborted", "", checker.Violation, "it logged nothing"},
-		{"a signal, told by a shell", "exit status 139", "serving", checker.Violation, "last log line: serving"},
+			record.Harness, "bad_alloc"},
+		{"a signal", "signal: segmentation fault", "serving", record.Violation, "last log line: serving"},
+		{"a signal, and silence", "signal: aborted", "", record.Violation, "it logged nothing"},
+		{"a signal, told by a shell", "exit status 139", "serving", record.Violation, "last log line: serving"},
 		{"an abort over a full disk", "exit status 134", "FATAL: write: No space left on device",
-			checker.Harness, "No space left"},
+			record.Harness, "No space left"},
 		{"a shell that goes on", "exit status 1",
 			"start.sh: line 3:  9 Segmentation fault      (core dumped) ./server\nthe server has ended",
-			checker.Violation, "Segmentation fault"},
+			record.Violation, "Segmentation fault"},
 		{"a supervisor that gives up", "exit status 1",
 			"panic: gap\n\ngoroutine 1 [running]:\nstarting it again\nlisten: address already in use\nit gives up",
-			checker.Violation, "panic: gap"},
+			record.Violation, "panic: gap"},
 		{"a supervisor of Python", "exit status 1",
 			strings.Repeat(python+"ValueError: gap\nserver ended with 1, starting it again\n", 3),
-			checker.Violation, "ValueError: gap"},
-		{"no port", "exit status 1", "listen tcp :4100: bind: address already in use", checker.Harness,
+			record.Violation, "ValueError: gap"},
+		{"no port", "exit status 1", "listen tcp :4100: bind: address already in use", record.Harness,
 			"address already in use"},
-		{"killed by the machine", "exit status 137", "serving", checker.Harness, "last log line: serving"},
+		{"killed by the machine", "exit status 137", "serving", record.Harness, "last log line: serving"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for _, before := range []string{"", harmless + "\n", harmless + "\nserving\n"} {
@@ -175,12 +175,12 @@ func TestLogsOfEarlierProcessesAreIgnored(t *testing.T) {
 	trace := strings.Split(strings.Repeat("\ttrace,", 20000), ",")
 	for name, c := range map[string]struct {
 		log  []string
-		want checker.Verdict
+		want record.Verdict
 	}{
-		"a crash after a broken disk": {[]string{starts, injected, starts, crash}, checker.Violation},
+		"a crash after a broken disk": {[]string{starts, injected, starts, crash}, record.Violation},
 		"one with a long trace": {slices.Concat([]string{starts, injected, starts, crash}, trace),
-			checker.Violation},
-		"killed by the machine after a damaged disk": {[]string{starts, corrupt, starts}, checker.Harness},
+			record.Violation},
+		"killed by the machine after a damaged disk": {[]string{starts, corrupt, starts}, record.Harness},
 	} {
 		t.Run(name, func(t *testing.T) {
 			reason := classify(patterns, cluster.Death{Node: "n1", Exit: "exit status 2"}, c.log)

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/checker/doubt"
@@ -180,16 +179,16 @@ func (j judge) rule(e *exit) {
 		return
 	}
 	found := j.assess(e)
-	if found.verdict == checker.Violation && !e.crashed && !e.Answered {
+	if found.verdict == record.Violation && !e.crashed && !e.Answered {
 		anomaly.Kind = record.AnomalyCannotRestart
 	}
 	if e.skew.Name != "" {
 		found = j.underSkew(e, found)
 	}
-	if d := j.damage(e.Node, e.Span()); found.verdict != checker.Violation && d.undeclared() {
+	if d := j.damage(e.Node, e.Span()); found.verdict != record.Violation && d.undeclared() {
 		found.why += d.advice()
 	}
-	if found.verdict == checker.Violation && e.signature == "" { // this is too slow for the many exits that are excused
+	if found.verdict == record.Violation && e.signature == "" { // this is too slow for the many exits that are excused
 		e.diagnosis = e.identifiedBy(e.Log)
 		e.key = e.identity()
 	}
@@ -214,7 +213,7 @@ func (e *exit) describe() string {
 
 // excusedExit returns the remark about an excused exit that a user may not expect. An excuse for an orderly exit does
 // not cover a runtime error shortly before it, which may be its real cause.
-func (j judge) excusedExit(e *exit, excuse record.Excuse) checker.Reason {
+func (j judge) excusedExit(e *exit, excuse record.Excuse) record.Reason {
 	if slices.Contains([]string{excuses.UncleanStop, excuses.ParentRestart, excuses.DeclaredExit, excuses.QuorumLossExit},
 		excuse.Rule) {
 		log := e.Log[max(0, len(e.Log)-maxExcerptLines):]
@@ -235,7 +234,7 @@ func (j judge) excusedExit(e *exit, excuse record.Excuse) checker.Reason {
 		return remark("%s stopped, as the system may: %s had changed its clock by more than %v.", e.Node, excuse.Fault,
 			j.MaxClockOffset)
 	}
-	return checker.Reason{}
+	return record.Reason{}
 }
 
 // assess judges an exit that has no excuse. That is never a pass.
@@ -257,12 +256,12 @@ func (j judge) assess(e *exit) assessment {
 	case e.Back && requested:
 		return doubted(doubt.ParentRestarts, " No fault explains so many restarts.")
 	case !e.Back && !e.served:
-		return assessment{verdict: checker.Harness,
+		return assessment{verdict: record.Harness,
 			why: " It never served a request: see its log in nodes/" + e.Node + " of the run directory." + hintAtJoin(e)}
 	case (e.Killed || e.denied) && e.Back:
 		return doubted(doubt.MachineResources, " It served again later.")
 	case e.Killed || e.denied && e.Answered: // at a start, its own files may be in the way
-		return assessment{verdict: checker.Harness}
+		return assessment{verdict: record.Harness}
 	case e.Answered && e.under == "" && !requested: // the parent's new server may still be starting
 		return violation(" It had been serving, and no fault was active.")
 	case e.Back && e.Answered && e.under != "" && j.run.MayLackQuorum(e.Incident):

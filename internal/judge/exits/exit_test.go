@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/history/membership"
@@ -116,9 +115,9 @@ func (s *story) outcome() string {
 	var words []string
 	judgment := s.rules.Judge(s.Evidence)
 	for _, r := range judgment.Reasons {
-		if r.Verdict == checker.Violation {
+		if r.Verdict == record.Violation {
 			words = append(words, string(r.Anomaly.Kind))
-		} else if r.Verdict != checker.Pass {
+		} else if r.Verdict != record.Pass {
 			words = append(words, string(r.Verdict))
 		}
 	}
@@ -458,7 +457,7 @@ func TestAFailedStartIsDatedByItsFirstOccurrence(t *testing.T) {
 		s := restarted().fails(16, first).kill(20).fails(26, "fatal: bad JSON").fails(27, "fatal: bad JSON").
 			fails(28, "fatal: bad JSON").fails(29, "fatal: bad JSON")
 		reasons := s.rules.Judge(s.Evidence).Reasons
-		i := slices.IndexFunc(reasons, func(r checker.Reason) bool { return r.Verdict == checker.Violation })
+		i := slices.IndexFunc(reasons, func(r record.Reason) bool { return r.Verdict == record.Violation })
 		require.Equal(t, seconds(want), reasons[i].Anomaly.At, first)
 	}
 }

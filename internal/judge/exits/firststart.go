@@ -14,7 +14,7 @@ import (
 
 // notFormed judges a first start after which no cluster formed. Its reason replaces those of the exits that show the
 // same crash.
-func (j judge) notFormed(i record.Incident, exits []*exit) checker.Reason {
+func (j judge) notFormed(i record.Incident, exits []*exit) record.Reason {
 	exits = slices.DeleteFunc(slices.Clone(exits), func(e *exit) bool { return e.At < i.Since || e.At > i.At })
 	last, counts := map[string]*exit{}, map[string]int{}
 	for _, e := range exits {
@@ -25,7 +25,7 @@ func (j judge) notFormed(i record.Incident, exits []*exit) checker.Reason {
 	for _, hit := range i.Hits {
 		anomaly.Nodes, anomaly.FirstStart = append(anomaly.Nodes, hit.Node), append(anomaly.FirstStart, hit.Point)
 	}
-	verdict, outcome := checker.Unavailable, i.Detail
+	verdict, outcome := record.Unavailable, i.Detail
 	var culprit *exit // a node that exited once and then ran does not explain the outage
 	var details []string
 	for _, node := range slices.Sorted(maps.Keys(last)) {
@@ -37,19 +37,19 @@ func (j judge) notFormed(i record.Incident, exits []*exit) checker.Reason {
 		outcome += fmt.Sprintf(" (%s: %s; %s)", node, e.Exit.Status, d.summary())
 		if counts[node] > MaxStarts && (culprit == nil || counts[culprit.Node] <= MaxStarts) || d.crashed && culprit == nil {
 			culprit, anomaly.Kind, anomaly.Nodes, anomaly.Crash = e, record.AnomalyCannotRestart, []string{node}, &d.said
-			if verdict, details = checker.Unavailable, nil; d.crashed {
-				verdict, details = checker.Violation, d.excerpt
+			if verdict, details = record.Unavailable, nil; d.crashed {
+				verdict, details = record.Violation, d.excerpt
 			}
 		}
 	}
-	var reason checker.Reason
+	var reason record.Reason
 	switch stall := record.BlameStall(i.Stalled, i.At-i.Since); {
 	case len(i.Hits) == 0:
-		reason = anomaly.Reason(checker.Inconclusive,
+		reason = anomaly.Reason(record.Inconclusive,
 			"The cluster did not form in one of its first starts, without a fault: %s.", outcome)
 		reason.Doubt = doubt.FirstStart
 	case stall != "":
-		reason = anomaly.Reason(checker.Inconclusive,
+		reason = anomaly.Reason(record.Inconclusive,
 			"The cluster did not form after a crash in its first start: %s. But %s", outcome, stall)
 		reason.Doubt = doubt.Stalled
 	default:

@@ -4,7 +4,6 @@ import (
 	"regexp"
 	"slices"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/internal/checker/excuses"
 )
@@ -16,11 +15,11 @@ const repeatableStart = "The node found files of its earlier start. Check that i
 	"same data: use `mkdir -p`, and initialize only an empty directory."
 
 // hintAtStart adds a hint to the reason for an exit that suggests a start command which works only once.
-func hintAtStart(reason *checker.Reason, e *exit) {
+func hintAtStart(reason *record.Reason, e *exit) {
 	if e.Answered || !slices.ContainsFunc(e.Log[max(0, len(e.Log)-tailLines):], alreadyInitialized.MatchString) {
 		return
 	}
-	if reason.Verdict == checker.Violation || reason.Verdict == checker.Unavailable {
+	if reason.Verdict == record.Violation || reason.Verdict == record.Unavailable {
 		reason.Hint = repeatableStart
 	} else { // only a failure shows its hint
 		reason.Text = sentence(reason.Text) + " " + repeatableStart

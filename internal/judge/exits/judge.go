@@ -56,8 +56,8 @@ type Patterns struct {
 
 // A Judgment is what the incidents of a run mean.
 type Judgment struct {
-	Reasons []checker.Reason // one with the verdict Pass is only a remark
-	Excuses []record.Excuse  // those that were applied
+	Reasons []record.Reason // one with the verdict Pass is only a remark
+	Excuses []record.Excuse // those that were applied
 }
 
 // Judge judges the exits, log lines and failed first starts in a record, which may be that of a run in progress.
@@ -96,14 +96,14 @@ func (r Rules) Judge(e record.Evidence) Judgment {
 }
 
 // lostLog judges a missing part of a log. Only the log can show a `broken` message, so that prevents a pass.
-func (r Rules) lostLog(i record.Incident) checker.Reason {
+func (r Rules) lostLog(i record.Incident) record.Reason {
 	why := strings.TrimPrefix(cmp.Or(i.Log...), cluster.UnreadableLog)
 	text := sentence(fmt.Sprintf("A part of the log of %s may be missing: %s", i.Node, why))
 	if len(nemesis.Without(r.Patterns.Broken, systems.CommonExitPatterns().Broken...)) == 0 {
-		return checker.Reason{Verdict: checker.Pass, Checker: checker.NameProcesses,
+		return record.Reason{Verdict: record.Pass, Checker: checker.NameProcesses,
 			Text: text + " A crash from which the node recovered by itself may have been missed."}
 	}
-	return checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameProcesses, Doubt: doubt.LostLog,
+	return record.Reason{Verdict: record.Inconclusive, Checker: checker.NameProcesses, Doubt: doubt.LostLog,
 		Text: text + " A `broken` message may have been missed."}
 }
 
@@ -157,7 +157,7 @@ func unrecordedFaults(e record.Evidence) (faults []record.Fault) {
 
 // A ruling is the judgment of one incident.
 type ruling struct {
-	reason checker.Reason // has no verdict if there is nothing to report
+	reason record.Reason // has no verdict if there is nothing to report
 	excuse record.Excuse
 	node   string
 	key    string // is the same for repetitions of one crash or message
@@ -169,45 +169,45 @@ func (r ruling) excused() bool { return r.excuse.Rule != "" }
 
 // distinct returns a reason for each distinct violation of a node, and the most severe of its other reasons, because
 // the violations may be known failures. A node with neither gets a remark for each rule that excused it.
-func distinct(rulings []ruling) []checker.Reason {
+func distinct(rulings []ruling) []record.Reason {
 	violated, proven := map[string]bool{}, map[[2]string]bool{}
 	for _, r := range rulings {
-		if r.reason.Verdict == checker.Violation {
+		if r.reason.Verdict == record.Violation {
 			violated[r.node], proven[[2]string{r.node, r.gist}] = true, true
 		}
 	}
 	rulings = slices.DeleteFunc(rulings, func(r ruling) bool {
 		v := r.reason.Verdict
-		return v == "" || v != checker.Violation && proven[[2]string{r.node, r.gist}] ||
-			violated[r.node] && (v == checker.Pass || r.reason.Doubt == doubt.EndedEarly)
+		return v == "" || v != record.Violation && proven[[2]string{r.node, r.gist}] ||
+			violated[r.node] && (v == record.Pass || r.reason.Doubt == doubt.EndedEarly)
 	})
-	worst := map[string]checker.Verdict{}
+	worst := map[string]record.Verdict{}
 	for _, r := range rulings {
 		v, known := worst[r.node]
-		if r.reason.Verdict != checker.Violation && (!known || checker.Compare(r.reason.Verdict, v) < 0) {
+		if r.reason.Verdict != record.Violation && (!known || record.Compare(r.reason.Verdict, v) < 0) {
 			worst[r.node] = r.reason.Verdict
 		}
 	}
 	var kept []ruling
 	index := map[[2]string]int{}
 	for _, r := range rulings {
-		if r.reason.Verdict != checker.Violation {
+		if r.reason.Verdict != record.Violation {
 			r.key = r.excuse.Rule + r.reason.Doubt // an accepted doubt must not stand for another
 		}
 		switch i, repeated := index[[2]string{r.node, r.key}]; {
-		case r.reason.Verdict != worst[r.node] && r.reason.Verdict != checker.Violation:
+		case r.reason.Verdict != worst[r.node] && r.reason.Verdict != record.Violation:
 		case repeated:
 			kept[i].count += r.count
 		default:
 			index[[2]string{r.node, r.key}], kept = len(kept), append(kept, r)
 		}
 	}
-	var violations, others []checker.Reason
+	var violations, others []record.Reason
 	for _, r := range kept {
 		if r.count > 1 && r.reason.Anomaly != nil {
 			r.reason.Text = fmt.Sprintf("%s It had %d such incidents.", sentence(r.reason.Text), r.count)
 		}
-		if r.reason.Verdict == checker.Violation {
+		if r.reason.Verdict == record.Violation {
 			violations = append(violations, r.reason)
 		} else {
 			others = append(others, r.reason)
@@ -222,27 +222,27 @@ func distinct(rulings []ruling) []checker.Reason {
 
 // An assessment is a verdict with its grounds.
 type assessment struct {
-	verdict checker.Verdict
+	verdict record.Verdict
 	doubt   string // the rule that makes it inconclusive
 	why     string // sentences, each after a space
 }
 
-func violation(why string) assessment   { return assessment{verdict: checker.Violation, why: why} }
-func doubted(id, why string) assessment { return assessment{checker.Inconclusive, id, why} }
+func violation(why string) assessment   { return assessment{verdict: record.Violation, why: why} }
+func doubted(id, why string) assessment { return assessment{record.Inconclusive, id, why} }
 
 // accuse returns a reason about a node's process.
-func accuse(found assessment, a record.Anomaly, text string, log []string) checker.Reason {
+func accuse(found assessment, a record.Anomaly, text string, log []string) record.Reason {
 	if a.Since, a.At = max(a.Since, 0), max(a.At, 0); found.why != "" {
 		text = sentence(text) + found.why
 	}
 	reason := a.Reason(found.verdict, "%s", text)
 	reason.Checker, reason.Details, reason.Doubt = checker.NameProcesses, log, found.doubt
-	if found.verdict != checker.Violation {
+	if found.verdict != record.Violation {
 		reason.At = 0
 	}
 	return reason
 }
 
-func remark(format string, arguments ...any) checker.Reason {
-	return checker.Reason{Verdict: checker.Pass, Text: fmt.Sprintf(format, arguments...)}
+func remark(format string, arguments ...any) record.Reason {
+	return record.Reason{Verdict: record.Pass, Text: fmt.Sprintf(format, arguments...)}
 }

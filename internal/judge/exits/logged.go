@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/internal/checker/doubt"
 	"coup/internal/checker/excuses"
@@ -51,7 +50,7 @@ func (e *exit) withoutOwn(lines []record.Incident, patterns Patterns) []record.I
 	}
 	lines = slices.DeleteFunc(lines, func(i record.Incident) bool {
 		// A signal handler may need long to print a stack trace.
-		own := near(i, e.At) || e.reason.Verdict == checker.Violation && slices.Contains(e.Log, i.Log[0])
+		own := near(i, e.At) || e.reason.Verdict == record.Violation && slices.Contains(e.Log, i.Log[0])
 		return i.Node == e.Node && own && e.diedOf(i.Log[0]) && !mentions(i.Log[0], patterns.Broken)
 	})
 	if e.excused() && e.excuse.Rule != excuses.ClockGuard && !e.Announced {
@@ -73,7 +72,7 @@ func (e *exit) withoutOwn(lines []record.Incident, patterns Patterns) []record.I
 			return false
 		case e.Announced:
 			return strings.Contains(line, e.Exit.Permit)
-		case e.reason.Verdict == checker.Violation && (e.broken || !mentions(line, patterns.Broken)):
+		case e.reason.Verdict == record.Violation && (e.broken || !mentions(line, patterns.Broken)):
 			return slices.ContainsFunc(e.Log, func(own string) bool { return sameLine(line, own) })
 		default:
 			return sameLine(line, e.cited)
@@ -139,7 +138,7 @@ func (j judge) logLine(i record.Incident) ruling {
 		assessed = doubted(doubt.DamagedFiles, fmt.Sprintf(" %s may have damaged its files earlier.", damage.Fault))
 	case !served && (!d.defective || j.lacksArgument(i)):
 		// The run ends at the first node that fails to start, before other exits are noticed.
-		assessed.verdict, text = checker.Harness, fmt.Sprintf("%s failed before it served a request: %s", i.Node, d.summary())
+		assessed.verdict, text = record.Harness, fmt.Sprintf("%s failed before it served a request: %s", i.Node, d.summary())
 	}
 	found.reason, found.gist = accuse(assessed, anomaly, text, i.Log), found.key
 	if name := j.nameProcess(i); name != "" {
@@ -165,7 +164,7 @@ func (j judge) beyondClockLimit(i record.Incident) bool {
 // cites only that report. An exit or abort without a message belongs to the report, unless the node went on serving.
 // lines have their own rulings.
 func (j judge) laterCrash(e *exit, lines []record.Incident) []ruling {
-	if !e.broken || e.reported || e.reason.Verdict != checker.Violation {
+	if !e.broken || e.reported || e.reason.Verdict != record.Violation {
 		return nil
 	}
 	rest := e.Log

@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/disk"
@@ -118,7 +117,7 @@ func TestALostLogPreventsAPassOnlyWithBroken(t *testing.T) {
 	for range 2 { // each window of a soak has its own losses
 		nodelog.Lost(filepath.Join(l.dir, "nodes", "n1"), "no driver")
 		found := matchesIn(t, l, "")
-		for want, broken := range map[checker.Verdict][]string{checker.Pass: nil, checker.Inconclusive: {"gap"}} {
+		for want, broken := range map[record.Verdict][]string{record.Pass: nil, record.Inconclusive: {"gap"}} {
 			reasons := Rules{Patterns: Patterns{Broken: broken}}.Judge(record.Evidence{Incidents: found}).Reasons
 			require.Len(t, reasons, 1)
 			require.Equal(t, want, reasons[0].Verdict)

@@ -113,7 +113,7 @@ func TestNoDefectPassesOutsideAListedExcuse(t *testing.T) {
 				node := cmp.Or(c.node, members[rng.IntN(len(members))])
 				e, at := passing(f), c.from+time.Duration(rng.Int64N(int64(c.to-c.from)))
 				add(&e, node, at)
-				if result := judge(e); result.Verdict == checker.Pass {
+				if result := judge(e); result.Verdict == record.Pass {
 					listed := slices.ContainsFunc(result.Scope.Excuses,
 						func(x record.Excuse) bool { return x.Node == node && x.From <= at && at <= x.To })
 					require.True(t, listed && name != "dead node" && node == "n1" && injected <= at && at <= healed,

@@ -1,7 +1,6 @@
 package exits
 
 import (
-	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/checker/excuses"
@@ -9,8 +8,8 @@ import (
 
 // A Reaction tells a run in progress what to do about an exit. The verdict does not depend on it.
 type Reaction struct {
-	Reason checker.Reason // the judgment so far; empty if there is nothing to report
-	Excuse string         // the ID of the rule that excuses it; empty if none does
+	Reason record.Reason // the judgment so far; empty if there is nothing to report
+	Excuse string        // the ID of the rule that excuses it; empty if none does
 	// Restart means that neither a fault nor a supervisor will restart the node. A restart is the only way to learn
 	// whether it can recover from its own data.
 	Restart bool

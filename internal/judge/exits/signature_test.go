@@ -23,7 +23,7 @@ func recordedSignature(status, output string) (signature, identity string) {
 	i := common.Incident(cluster.Death{Node: "n1", Exit: status, Log: strings.Split(output, "\n")}, atZero)
 	d := diagnose(*i.Exit, i.Log, common.Patterns.once(true))
 	anomaly := record.Anomaly{Kind: record.AnomalyExit, Nodes: []string{"n1"}, Crash: &d.said}
-	found := failure.Group([]checker.Reason{accuse(violation(""), anomaly, "n1 exited.", d.excerpt)}, failure.Run{})
+	found := failure.Group([]record.Reason{accuse(violation(""), anomaly, "n1 exited.", d.excerpt)}, failure.Run{})
 	return strings.TrimPrefix(found[0].Signature, "crash: "), d.identity()
 }
 

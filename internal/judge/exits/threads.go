@@ -120,7 +120,7 @@ func (l *Logs) threadReport(m match) []string {
 }
 
 // deadThreads returns a doubt for each distinct error of which a thread has died, and the excuses that covered others.
-func (j judge) deadThreads() (reasons []checker.Reason, excused []record.Excuse) {
+func (j judge) deadThreads() (reasons []record.Reason, excused []record.Excuse) {
 	seen := map[string]bool{}
 	for _, i := range j.run.Incidents {
 		if i.Kind != record.IncidentDeadThread || len(i.Log) == 0 {
@@ -139,7 +139,7 @@ func (j judge) deadThreads() (reasons []checker.Reason, excused []record.Excuse)
 			continue
 		}
 		seen[signature] = true
-		reasons = append(reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameProcesses,
+		reasons = append(reasons, record.Reason{Verdict: record.Inconclusive, Checker: checker.NameProcesses,
 			Doubt: doubt.DeadThread, Details: i.Log,
 			Text:   sentence(fmt.Sprintf("A thread of %s died of an uncaught error: %s", i.Node, Brief(message))),
 			Waiver: fmt.Sprintf("add `expected_errors = [%q]` to the system file", constantPart(message))})

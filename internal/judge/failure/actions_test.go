@@ -115,7 +115,7 @@ func TestASuspectNamesItsNodesAndLinks(t *testing.T) {
 			{Fault: fault, Phase: nemesis.Install, Start: time.Second, End: 3 * time.Second, Leaders: []string{"n2"},
 				Outcome: install},
 			{Fault: fault, Phase: nemesis.Heal, End: 4 * time.Second, Outcome: heal},
-		})[0].describe(&symptom{Reason: checker.Reason{Anomaly: new(record.Anomaly)}}).Text
+		})[0].describe(&symptom{Reason: record.Reason{Anomaly: new(record.Anomaly)}}).Text
 	}
 	leader := []string{"n2"}
 	last := nemesis.Between([]string{"n1", "n2"}, []string{"n3"})

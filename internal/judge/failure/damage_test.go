@@ -36,7 +36,7 @@ func TestDamageIsFollowedBackToItsFault(t *testing.T) {
 	}
 	ops := []history.Op{write("k", 1, "n1", 20), op(history.Read, "k", nil, "n1", 32)}
 	reasons := append(judge("", ops), record.Anomaly{Kind: record.AnomalyOperationOutage, Since: seconds(31)}.
-		Reason(checker.Unavailable, "No write succeeded."))
+		Reason(record.Unavailable, "No write succeeded."))
 	group := func(logs Logs, known ...checker.KnownFailure) []checker.Failure {
 		return Group(reasons, Run{Members: members, Ops: ops, Events: faults, Logs: logs, Known: known})
 	}
@@ -88,7 +88,7 @@ func TestALineWithoutATimeIsDatedByItsPosition(t *testing.T) {
 	logged := record.Anomaly{Kind: record.AnomalyCorruptState, Nodes: []string{"n1"}, Crash: &record.Crash{Line: line}}
 	run := Run{Members: members, Logs: logOf("", line, ""),
 		Events: events(injected(1, "kill-node", 2, 3, "n1"), injected(2, "jump-clock", 8, 9, "n1"))}
-	f := Group([]checker.Reason{logged.Reason(checker.Violation, "")}, run)[0]
+	f := Group([]record.Reason{logged.Reason(record.Violation, "")}, run)[0]
 	require.Equal(t, []string{PowerLoss, wrongClock}, []string{f.Cause, f.FormerCause})
 }
 
@@ -106,8 +106,8 @@ func TestAnIncompleteFileSinglesOutItsHit(t *testing.T) {
 				files["nodes/"+dir+"/"+name] = &fstest.MapFile{Data: []byte(content)}
 			}
 		}
-		return Group([]checker.Reason{exit.Reason(checker.Violation, "")}, Run{Members: members, Events: faults,
-			Logs: Logs{Dir: files}, Data: func(checker.Reason) []string { return []string{"nodes/n1/kept"} }})[0]
+		return Group([]record.Reason{exit.Reason(record.Violation, "")}, Run{Members: members, Events: faults,
+			Logs: Logs{Dir: files}, Data: func(record.Reason) []string { return []string{"nodes/n1/kept"} }})[0]
 	}
 	for content, state := range map[string]string{"": "was empty", "\x00\x00": "began with zeros", "ab": "had 2 bytes"} {
 		f := group(content)

@@ -28,7 +28,7 @@ type Run struct {
 	Logs    Logs
 	Known   []checker.KnownFailure
 	// Data returns the directories in Logs.Dir with the data on which the nodes of a reason failed.
-	Data func(checker.Reason) []string
+	Data func(record.Reason) []string
 }
 
 // Logs gives access to the logs of a run's nodes.
@@ -46,13 +46,13 @@ type Logs struct {
 const NoFault = "no fault"
 
 // IsSymptom reports whether a reason belongs to a failure, as opposed to saying that the test was incomplete.
-func IsSymptom(r checker.Reason) bool {
-	return r.Verdict == checker.Violation || r.Verdict == checker.Unavailable
+func IsSymptom(r record.Reason) bool {
+	return r.Verdict == record.Violation || r.Verdict == record.Unavailable
 }
 
 // Group returns the distinct failures among the reasons of a verdict, in the order of their onset. It labels
 // those that are known.
-func Group(reasons []checker.Reason, run Run) []checker.Failure {
+func Group(reasons []record.Reason, run Run) []checker.Failure {
 	if !slices.ContainsFunc(reasons, IsSymptom) {
 		return nil
 	}
@@ -93,7 +93,7 @@ func Group(reasons []checker.Reason, run Run) []checker.Failure {
 		}
 	}
 	slices.SortStableFunc(groups, func(a, b []*symptom) int {
-		return cmp.Or(cmp.Compare(a[0].onset(), b[0].onset()), checker.Compare(a[0].Verdict, b[0].Verdict))
+		return cmp.Or(cmp.Compare(a[0].onset(), b[0].onset()), record.Compare(a[0].Verdict, b[0].Verdict))
 	})
 	var failures []checker.Failure
 	for _, group := range groups {
@@ -215,7 +215,7 @@ func Same(f, recorded checker.Failure) bool {
 }
 
 // HidesSymptoms reports whether a reason stands for anomalies that were not described, and so could not be classified.
-func HidesSymptoms(r checker.Reason) bool {
+func HidesSymptoms(r record.Reason) bool {
 	s := classify(0, r, nil)
 	return s.role == summary && s.count > len(r.Omitted)
 }

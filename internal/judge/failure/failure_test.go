@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/crashpoint"
 	"coup/history"
@@ -60,7 +61,7 @@ func failed(o history.Op) history.Op {
 }
 
 func unanswered(o history.Op) history.Op {
-	o.Outcome, o.Return = history.Info, checker.Never
+	o.Outcome, o.Return = history.Info, record.Never
 	return o
 }
 
@@ -69,7 +70,7 @@ func groupHistory(model string, faults []nemesis.Event, ops ...history.Op) []che
 	for i := range ops {
 		ops[i].Index, ops[i].Process = int64(i), i
 	}
-	report := checker.Judge(context.Background(), checker.Evidence{Ops: ops}, checker.Options{Model: model})
+	report := checker.Judge(context.Background(), record.Evidence{Ops: ops}, checker.Options{Model: model})
 	return Group(report.Reasons, Run{Members: members, Ops: ops, Events: faults})
 }
 
@@ -137,7 +138,7 @@ func TestHistoryAnomaliesAndTheirSuspects(t *testing.T) {
 }
 
 func TestAFaultOfTheVotersIsASuspectForTwoLeaders(t *testing.T) {
-	found := Group([]checker.Reason{{Verdict: checker.Violation, Checker: checker.NameLeaders, At: seconds(16),
+	found := Group([]record.Reason{{Verdict: record.Violation, Checker: checker.NameLeaders, At: seconds(16),
 		Text: "Term 5 had two leaders: n3 at 14.000 s, and n1 at 16.000 s."}}, Run{Members: members,
 		Events: events(injected(1, "kill-leader", 7, 8, "n1"), injected(2, "kill-voters", 12, 13, "n2"))})
 	require.Equal(t, 2, found[0].Suspects[0].ID)
@@ -167,8 +168,8 @@ func TestManySymptomsFormOneFailureAndAnotherBugItsOwn(t *testing.T) {
 	require.Equal(t, []int{40, 1}, []int{found[0].Symptoms, found[1].Symptoms})
 }
 
-func exited(node, summary string, at float64, log ...string) checker.Reason {
-	return checker.Reason{Verdict: checker.Violation, Checker: checker.NameProcesses, At: seconds(at), Details: log,
+func exited(node, summary string, at float64, log ...string) record.Reason {
+	return record.Reason{Verdict: record.Violation, Checker: checker.NameProcesses, At: seconds(at), Details: log,
 		Text: node + " exited unexpectedly (exit status 1): " + summary +
 			". It cannot restart with its own data: 3 consecutive starts failed."}
 }
@@ -177,7 +178,7 @@ func exited(node, summary string, at float64, log ...string) checker.Reason {
 func TestAnEarlierWordingHasTheSameSignature(t *testing.T) {
 	r := exited("n1", "panic: boom", 1)
 	r.Text = strings.Replace(r.Text, "It cannot", "It had served requests, but cannot", 1)
-	require.Equal(t, []string{"crash: panic: boom"}, signatures(Group([]checker.Reason{r}, Run{Members: members})))
+	require.Equal(t, []string{"crash: panic: boom"}, signatures(Group([]record.Reason{r}, Run{Members: members})))
 }
 
 func TestFormerCrashSignatures(t *testing.T) {
@@ -196,7 +197,7 @@ func TestFormerCrashSignatures(t *testing.T) {
 			`2026-12-30 09:00:00.9 UTC [9] FATAL: key k112 has the value ""`},
 	} {
 		for i, line := range occurrences {
-			found := Group([]checker.Reason{exited(members[i], "last log line: "+line, 3, line)}, Run{Members: members})
+			found := Group([]record.Reason{exited(members[i], "last log line: "+line, 3, line)}, Run{Members: members})
 			require.Equal(t, []string{want}, formerSignatures(found))
 			require.True(t, strings.HasPrefix(found[0].Title, members[i]+" cannot restart: "), found[0].Title)
 		}
@@ -206,43 +207,43 @@ func TestFormerCrashSignatures(t *testing.T) {
 
 func TestAWrappedExceptionIsIdentifiedByItsCause(t *testing.T) {
 	const outer = "java.lang.RuntimeException: Unable to run quorum server"
-	because := func(node, cause string) checker.Reason {
+	because := func(node, cause string) record.Reason {
 		return exited(node, outer, 3, outer+" ", "\tat org.example.Peer.start(Peer.java:1)", "Caused by: "+cause,
 			"\tat java.base/java.io.Stream.readInt(Stream.java:2)", "\tat org.example.Header.read(Header.java:3)",
 			"[main] exiting", "Caused by: an unrelated one")
 	}
-	found := Group([]checker.Reason{because("n1", "java.io.IOException: No snapshot found."),
+	found := Group([]record.Reason{because("n1", "java.io.IOException: No snapshot found."),
 		because("n2", "java.io.EOFException")}, Run{Members: members})
 	require.Equal(t, []string{"crash: java.io.IOException: No snapshot found",
 		"crash: java.io.EOFException in org.example.Header.read"}, formerSignatures(found))
 }
 
 func TestAFaultAfterALoggedCrashIsNoSuspect(t *testing.T) {
-	logged := checker.Reason{Verdict: checker.Violation, Checker: checker.NameProcesses,
+	logged := record.Reason{Verdict: record.Violation, Checker: checker.NameProcesses,
 		Text: "n1 detected that its state was corrupt and kept running: 12 corrupted file"}
 	logs := Logs{Time: func(line string) (time.Duration, bool) { return seconds(12), strings.HasPrefix(line, "12 ") }}
-	found := Group([]checker.Reason{logged}, Run{Members: members, Logs: logs,
+	found := Group([]record.Reason{logged}, Run{Members: members, Logs: logs,
 		Events: events(injected(1, "kill-node", 10, 11, "n1"), injected(2, "kill-node", 20, 21, "n1"))})
 	require.Len(t, found[0].Suspects, 1)
 	require.Equal(t, 1, found[0].Suspects[0].ID)
 }
 
 func TestAKnownStaleReadDoesNotCoverALostUpdate(t *testing.T) {
-	anomaly := func(rule string) checker.Reason {
-		return checker.Reason{Verdict: checker.Violation, Checker: checker.NameObjects, Rule: rule, Text: rule + ": a cycle."}
+	anomaly := func(rule string) record.Reason {
+		return record.Reason{Verdict: record.Violation, Checker: checker.NameObjects, Rule: rule, Text: rule + ": a cycle."}
 	}
-	found := Group([]checker.Reason{anomaly("G-single-realtime"), anomaly("lost-update"), anomaly("G2")},
+	found := Group([]record.Reason{anomaly("G-single-realtime"), anomaly("lost-update"), anomaly("G2")},
 		Run{Known: []checker.KnownFailure{{Signature: staleValue, Link: "x"}}})
 	require.Equal(t, map[string]string{staleValue: "x", "objects: lost-update": ""}, labels(found))
 }
 
 func TestAGenericPanicIsIdentifiedByItsFunction(t *testing.T) {
 	const panicked = "panic: runtime error: index out of range [3] with length 3"
-	in := func(node, function string) checker.Reason {
+	in := func(node, function string) record.Reason {
 		return exited(node, panicked, 3, panicked, "", "goroutine 7 [running]:", "runtime.goPanicIndex(0x3)", "\t/go/panic.go:1",
 			"example.org/store/"+function+"(0xc000, {0x1, 0x2})", "\t/src/a.go:12 +0x1d")
 	}
-	found := Group([]checker.Reason{in("n1", "wal.(*Log).replay"), in("n2", "snap.Load"), in("n3", "snap.Load")},
+	found := Group([]record.Reason{in("n1", "wal.(*Log).replay"), in("n2", "snap.Load"), in("n3", "snap.Load")},
 		Run{Members: members})
 	require.Equal(t, []string{"crash: panic: runtime error: index out of range [*] with length * in wal.(*Log).replay",
 		"crash: panic: runtime error: index out of range [*] with length * in snap.Load"}, formerSignatures(found))
@@ -250,10 +251,10 @@ func TestAGenericPanicIsIdentifiedByItsFunction(t *testing.T) {
 }
 
 func TestAnOutageBelongsOnlyToAnEarlierCrashOfItsNode(t *testing.T) {
-	outage := func(text string, at float64) checker.Reason {
-		return checker.Reason{Verdict: checker.Unavailable, Checker: checker.NameAvailability, Text: text, At: seconds(at)}
+	outage := func(text string, at float64) record.Reason {
+		return record.Reason{Verdict: record.Unavailable, Checker: checker.NameAvailability, Text: text, At: seconds(at)}
 	}
-	found := Group([]checker.Reason{exited("n2", "panic: boom", 22),
+	found := Group([]record.Reason{exited("n2", "panic: boom", 22),
 		outage("n2 stopped serving after 21.000 s, although no fault was active.", 0),
 		outage("No operation succeeded from 20.500 s to 31.000 s although a quorum was healthy.", 31),
 		outage("No operation succeeded from 2.000 s to 13.000 s although a quorum was healthy.", 13),
@@ -265,10 +266,10 @@ func TestAnOutageBelongsOnlyToAnEarlierCrashOfItsNode(t *testing.T) {
 
 // Catches an entry for an early outage that also excuses a node which falls behind minutes later.
 func TestAnOutageThatEndedDoesNotExplainTheEndOfTheRun(t *testing.T) {
-	reasons := []checker.Reason{
-		{Verdict: checker.Unavailable, Checker: checker.NameAvailability, At: seconds(50),
+	reasons := []record.Reason{
+		{Verdict: record.Unavailable, Checker: checker.NameAvailability, At: seconds(50),
 			Text: "No operation succeeded from 20.000 s to 50.000 s although a quorum was healthy."},
-		{Verdict: checker.Unavailable, Checker: "run", Text: "The cluster did not settle within 35s of healing: n1 is behind."},
+		{Verdict: record.Unavailable, Checker: "run", Text: "The cluster did not settle within 35s of healing: n1 is behind."},
 	}
 	lastSuccessAt := func(at float64) []string {
 		return signatures(Group(reasons, Run{Members: members, Ops: []history.Op{op(history.Read, "k", nil, "n2", at)}}))
@@ -290,7 +291,7 @@ func TestASuspectSaysWhatWasLostAndWhatWasLogged(t *testing.T) {
 		"nodes/n1/node.log": {Data: []byte(healthy + "warning: listening on port 2 without TLS\nwarning: peer 3 is slow\n" +
 			"starting afresh, since /data/meta/id is empty\n")},
 		"nodes/n2/node.log": {Data: []byte("warning: peer 1 is slow\n")}}}
-	found := Group([]checker.Reason{exited("n1", "panic: boom", 12)}, Run{Members: members, Events: faults, Logs: logs})
+	found := Group([]record.Reason{exited("n1", "panic: boom", 12)}, Run{Members: members, Events: faults, Logs: logs})
 	first := found[0].Suspects[0]
 	require.Equal(t, 2, first.ID)
 	require.Contains(t, first.Text, "n1 lost power just after `create meta/id`")
@@ -300,7 +301,7 @@ func TestASuspectSaysWhatWasLostAndWhatWasLogged(t *testing.T) {
 }
 
 func TestAnEntryDoesNotHideAnotherCause(t *testing.T) {
-	crash := []checker.Reason{exited("n1", "panic: tocommit(9) is out of range", 12)}
+	crash := []record.Reason{exited("n1", "panic: tocommit(9) is out of range", 12)}
 	plain := Group(crash, Run{Members: members, Events: injected(2, "kill-node", 10, 11, "n1")})
 	torn := Group(crash, Run{Members: members,
 		Events: events(injected(1, "torn-write", 8, 9, "n1"), injected(2, "kill-node", 10, 11, "n1"))})
@@ -322,13 +323,13 @@ func TestAnEntryDoesNotHideAnotherCause(t *testing.T) {
 }
 
 func TestAKnownFirstStartDoesNotCoverAnother(t *testing.T) {
-	var reasons []checker.Reason
+	var reasons []record.Reason
 	var faults []nemesis.Event
 	for i, point := range []string{"create a", "create b"} {
 		hit := injected(i+1, nemesis.CrashPointSearch, float64(10*i+1), float64(10*i+2), "n1")
 		hit[0].FirstStart, hit[0].CrashPoint = true, &nemesis.CrashPoint{Node: "n1", Hit: &crashpoint.Hit{Point: point}}
 		faults = append(faults, hit...)
-		reasons = append(reasons, checker.Reason{Verdict: checker.Unavailable, Checker: checker.NameCrashPoints,
+		reasons = append(reasons, record.Reason{Verdict: record.Unavailable, Checker: checker.NameCrashPoints,
 			At: seconds(float64(10*i + 5)), Text: fmt.Sprintf("n1 crashed at %q during the first start. The cluster did not "+
 				"recover: n1 exits each time it is started (n1: exit status 1; last log line: bad data). To repeat", point)})
 	}
@@ -342,14 +343,14 @@ func TestAKnownFirstStartDoesNotCoverAnother(t *testing.T) {
 
 func TestAnEntryDoesNotHideAnotherCauseInTheSameRun(t *testing.T) {
 	const panicked = "panic: tocommit(9) is out of range"
-	violation := func(text string, at float64) checker.Reason {
-		return checker.Reason{Verdict: checker.Violation, Checker: checker.NameObjects, Text: text, At: seconds(at)}
+	violation := func(text string, at float64) record.Reason {
+		return record.Reason{Verdict: record.Violation, Checker: checker.NameObjects, Text: text, At: seconds(at)}
 	}
 	faults := events(injected(1, "kill-node", 10, 11, "n1"), injected(2, "kill-node", 30, 31, "n2"),
 		injected(3, "isolate-follower", 50, 51, "n3"))
-	for name, symptom := range map[string]func(node string, at float64) checker.Reason{
-		"the same signature": func(node string, at float64) checker.Reason { return exited(node, panicked, at) },
-		"an unclassified anomaly": func(node string, at float64) checker.Reason {
+	for name, symptom := range map[string]func(node string, at float64) record.Reason{
+		"the same signature": func(node string, at float64) record.Reason { return exited(node, panicked, at) },
+		"an unclassified anomaly": func(node string, at float64) record.Reason {
 			if node == "n1" {
 				return violation("A write through n1 had failed, but took effect.", at)
 			}
@@ -357,7 +358,7 @@ func TestAnEntryDoesNotHideAnotherCauseInTheSameRun(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			reasons := []checker.Reason{symptom("n1", 11), symptom("n2", 31), symptom("n3", 51)}
+			reasons := []record.Reason{symptom("n1", 11), symptom("n2", 31), symptom("n3", 51)}
 			run := Run{Members: members, Events: faults}
 			found := Group(reasons, run)
 			require.Len(t, found, 1)

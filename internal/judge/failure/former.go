@@ -50,7 +50,7 @@ func addFormer(symptoms []*symptom, run Run, nodes []string) {
 		c := *s
 		c.anomaly, copies = s.formerAnomaly(nodes), append(copies, &c)
 		if c.onlyLogged() {
-			c.since, c.at = checker.Never, checker.Never
+			c.since, c.at = record.Never, record.Never
 			run.Logs.dateByStamp(&c, faults)
 		} else if c.Rule != "" && c.anomaly == staleValue { // transactions had only one time
 			c.since = c.at

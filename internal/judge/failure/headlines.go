@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/record"
 )
 
 // A breach is one way to violate a rule. Its phrase occurs in the checker's sentence, and is empty for all other ways.
@@ -61,7 +62,7 @@ const (
 )
 
 // invariantHeadline returns a sentence on the violation of a rule, followed by the rule's name.
-func invariantHeadline(r checker.Reason) string {
+func invariantHeadline(r record.Reason) string {
 	return cmp.Or(RuleHeadline(r.Rule, r.Text), "The invariant "+r.Rule+" does not hold")
 }
 

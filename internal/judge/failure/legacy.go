@@ -16,7 +16,7 @@ import (
 
 // AnomalyOf returns the facts behind a violation or an outage, also if an earlier release recorded it. nodes lists the
 // names of all nodes.
-func AnomalyOf(r checker.Reason, nodes []string) record.Anomaly {
+func AnomalyOf(r record.Reason, nodes []string) record.Anomaly {
 	if r.Anomaly != nil && r.Anomaly.Kind != "" {
 		return *r.Anomaly
 	}
@@ -44,7 +44,7 @@ func AnomalyOf(r checker.Reason, nodes []string) record.Anomaly {
 		a.Kind, a.Message = record.AnomalyImpossible, response
 	case raftRule.MatchString(r.Rule):
 		a.Kind = record.AnomalyInvariant
-	case r.Verdict == checker.Unavailable:
+	case r.Verdict == record.Unavailable:
 		readKind(&a, r.Text, outageSentences)
 	case r.Checker == checker.NameMembership:
 		a.Kind = record.AnomalyMembership
@@ -147,7 +147,7 @@ var (
 )
 
 // readTimes returns the earliest and the latest time that a reason mentions.
-func readTimes(r checker.Reason) (since, at time.Duration) {
+func readTimes(r record.Reason) (since, at time.Duration) {
 	var times []time.Duration
 	for _, found := range timeInText.FindAllStringSubmatch(r.Text, -1) {
 		if d, err := time.ParseDuration(found[1] + "s"); err == nil {
@@ -157,7 +157,7 @@ func readTimes(r checker.Reason) (since, at time.Duration) {
 	switch {
 	case len(times) == 0, len(times) == 1 && len(r.Proof) > 1 && r.At > 0:
 		return 0, r.At
-	case r.At > 0 || r.Verdict == checker.Unavailable:
+	case r.At > 0 || r.Verdict == record.Unavailable:
 		return slices.Min(times), r.At
 	}
 	return slices.Min(times), slices.Max(times)
@@ -185,7 +185,7 @@ func readExit(a *record.Anomaly, text string) {
 }
 
 // readFirstStart reads a sentence about a cluster that did not survive a crash in its first start.
-func readFirstStart(a *record.Anomaly, r checker.Reason) {
+func readFirstStart(a *record.Anomaly, r record.Reason) {
 	hits, outcome, _ := strings.Cut(r.Text, "The cluster did not recover")
 	for _, quoted := range stringValue.FindAllString(hits, -1) {
 		point, _ := strconv.Unquote(quoted)
@@ -196,7 +196,7 @@ func readFirstStart(a *record.Anomaly, r checker.Reason) {
 	}
 	if dead := exitsAgain.FindStringSubmatch(outcome); dead != nil {
 		outcome = outcome[max(0, strings.Index(outcome, " ("+dead[1]+": ")):]
-	} else if r.Verdict != checker.Violation { // a node that exited once and then ran does not explain the outage
+	} else if r.Verdict != record.Violation { // a node that exited once and then ran does not explain the outage
 		return
 	}
 	if found := firstStartExit.FindStringSubmatch(outcome); found != nil {

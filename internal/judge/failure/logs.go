@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/cluster/nodelog"
 	"coup/internal/format"
@@ -86,7 +86,7 @@ func (l Logs) unusual(suspect *fault, s *symptom, faults []*fault) []string {
 // delay returns how long after a symptom a line arrived, or 0 if it cannot be told apart from it.
 func (l Logs) delay(line nodelog.Entry, s *symptom) time.Duration {
 	const margin = 500 * time.Millisecond // a log file is read a little later than it is written
-	if line.At.IsZero() || l.Clock.IsZero() || s.at == checker.Never || s.firstStart || s.role >= outage {
+	if line.At.IsZero() || l.Clock.IsZero() || s.at == record.Never || s.firstStart || s.role >= outage {
 		return 0
 	}
 	if late := line.At.Sub(l.Clock) - s.at; late > margin {
@@ -131,12 +131,12 @@ func (l Logs) isMarked(name string) bool {
 
 // dateByPosition dates a logged crash that has no time by the sizes that the log had at each fault.
 func (l Logs) dateByPosition(s *symptom, faults []*fault) {
-	if !s.onlyLogged() || s.at != checker.Never || len(faults) == 0 || len(s.nodes) == 0 {
+	if !s.onlyLogged() || s.at != record.Never || len(faults) == 0 || len(s.nodes) == 0 {
 		return
 	}
 	quoted := []byte(strings.TrimRight(s.Anomaly.Crash.Line, "."))
 	l.eachLine(s.nodes[0], faults, func(line []byte, last *fault) {
-		if s.at != checker.Never || len(quoted) == 0 || !bytes.Contains(line, quoted) {
+		if s.at != record.Never || len(quoted) == 0 || !bytes.Contains(line, quoted) {
 			return
 		}
 		if s.at = faults[0].begun - 1; last != nil {
@@ -149,7 +149,7 @@ func (l Logs) dateByPosition(s *symptom, faults []*fault) {
 // dateByStamp dates a crash that was only found in a log by the timestamp of its line. Faults that came later are then
 // no suspects.
 func (l Logs) dateByStamp(s *symptom, faults []*fault) {
-	if s.Anomaly.Crash == nil || s.at != checker.Never || l.Time == nil || len(faults) == 0 {
+	if s.Anomaly.Crash == nil || s.at != record.Never || l.Time == nil || len(faults) == 0 {
 		return
 	}
 	// A node's clock or time zone may differ, so a time that no fault is near proves nothing.

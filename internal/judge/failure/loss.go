@@ -175,7 +175,7 @@ func (s *symptom) markLost() {
 // symptom returns the symptom of a lost write. The checker has already counted its key.
 func (m *miss) symptom(checkerName string) *symptom {
 	r := record.Anomaly{Kind: record.AnomalyLostWrite, Nodes: []string{m.by[0].Node, m.write.Node}, Key: m.write.Key,
-		Since: m.known, At: m.at()}.Reason(checker.Violation,
+		Since: m.known, At: m.at()}.Reason(record.Violation,
 		"Process %d's %s on %s had taken effect by %.3f s, but process %d did not find it at %.3f s, and it never came back.",
 		m.write.Process, m.write.F, m.write.Key, m.good.Seconds(), m.by[0].Process, m.at().Seconds())
 	r.Checker = checkerName

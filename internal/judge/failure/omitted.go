@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"coup/checker"
+	"coup/checker/record"
 )
 
 // A verdict lists only the first few anomalies of a checker, and counts the others. Those are classified too, because a
@@ -17,7 +18,7 @@ const omitted = -1
 const unclassified = ": unclassified anomalies"
 
 // expand returns the symptom of a reason, if it is one, and those of the anomalies that it stands for.
-func expand(index int, r checker.Reason, nodes []string) (all []*symptom) {
+func expand(index int, r record.Reason, nodes []string) (all []*symptom) {
 	for _, one := range r.Omitted {
 		if one.Checker == "" {
 			one.Checker = r.Checker

@@ -9,14 +9,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 )
 
-func judge(model string, ops []history.Op) []checker.Reason {
+func judge(model string, ops []history.Op) []record.Reason {
 	for i := range ops {
 		ops[i].Index, ops[i].Process = int64(i), i
 	}
-	evidence := checker.Evidence{Ops: ops, Timeline: checker.Timeline{Load: seconds(1)}}
+	evidence := record.Evidence{Ops: ops, Timeline: record.Timeline{Load: seconds(1)}}
 	return checker.Judge(context.Background(), evidence, checker.Options{Model: model}).Reasons
 }
 
@@ -71,9 +72,9 @@ func TestAKnownFailureDoesNotCoverAnomaliesThatAreOnlyCounted(t *testing.T) {
 }
 
 func TestAKnownFailureDoesNotCoverAnomaliesThatWereNotDescribed(t *testing.T) {
-	reasons := []checker.Reason{
-		{Verdict: checker.Violation, Checker: checker.NameObjects, Text: "A write had failed, but took effect."},
-		{Verdict: checker.Violation, Checker: checker.NameObjects, Text: "And 5 more of the same kind.", More: 5}}
+	reasons := []record.Reason{
+		{Verdict: record.Violation, Checker: checker.NameObjects, Text: "A write had failed, but took effect."},
+		{Verdict: record.Violation, Checker: checker.NameObjects, Text: "And 5 more of the same kind.", More: 5}}
 	require.Equal(t, []string{failedOp}, signatures(Group(reasons, Run{})))
 	found := Group(reasons, Run{Known: []checker.KnownFailure{{Signature: failedOp, Link: "x"}}})
 	require.Equal(t, map[string]string{failedOp: "x", "objects: unclassified anomalies": ""}, labels(found))
@@ -86,7 +87,7 @@ func TestReturnedTextDoesNotDecideTheSignature(t *testing.T) {
 }
 
 // writeSkews returns the reasons for a history that has an impossible response, and a write skew with each statement.
-func writeSkews(t *testing.T, statements ...string) []checker.Reason {
+func writeSkews(t *testing.T, statements ...string) []record.Reason {
 	lines := `{"process":0,"type":"invoke","f":"txn","value":[["r","z",null]]}
 {"process":0,"type":"fail","f":"txn","error":"impossible_response: gone"}
 `

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 	minQuote = 12
 )
 
-// onset returns when a symptom began, or checker.Never if that is unknown.
+// onset returns when a symptom began, or record.Never if that is unknown.
 func (s *symptom) onset() time.Duration {
 	if s.role == outage || s.role == partial {
 		return min(s.stopped, s.at)
@@ -29,11 +30,11 @@ func (s *symptom) onset() time.Duration {
 
 // precedes reports whether an outage began too early to be a consequence of another symptom or of its suspect.
 func (s *symptom) precedes(other *symptom) bool {
-	earliest := min(other.onset(), cmp.Or(other.since, checker.Never))
+	earliest := min(other.onset(), cmp.Or(other.since, record.Never))
 	if f := other.origin(); f != nil {
 		earliest = min(earliest, f.begun)
 	}
-	return s.since > 0 && earliest != checker.Never && s.since < earliest-onsetMargin
+	return s.since > 0 && earliest != record.Never && s.since < earliest-onsetMargin
 }
 
 // isSameCrash reports whether one of two symptoms is a log line that quotes the other, or is quoted by it.
@@ -55,5 +56,5 @@ func (s *symptom) quotes(other *symptom) bool {
 // BySeverity returns a copy of failures in which violations precede outages.
 func BySeverity(failures []checker.Failure) []checker.Failure {
 	return slices.SortedStableFunc(slices.Values(failures),
-		func(a, b checker.Failure) int { return checker.Compare(a.Verdict, b.Verdict) })
+		func(a, b checker.Failure) int { return record.Compare(a.Verdict, b.Verdict) })
 }

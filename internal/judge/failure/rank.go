@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/nemesis"
 )
@@ -185,7 +186,7 @@ func (s *symptom) rankBy(faults []*fault, score func(*fault) float64) {
 // new evidence belongs in a later step, such as addLossSuspects.
 func (s *symptom) rank(faults []*fault) {
 	at := s.at
-	if at == checker.Never {
+	if at == record.Never {
 		for _, f := range s.candidates(faults) {
 			at = f.injected
 		}

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -16,13 +16,13 @@ const aftermath = time.Second
 func dateRecoveries(symptoms []*symptom, ops []history.Op) {
 	var lastOutage time.Duration
 	for _, s := range symptoms {
-		if s.Verdict == checker.Unavailable && s.since != checker.Never {
+		if s.Verdict == record.Unavailable && s.since != record.Never {
 			lastOutage = max(lastOutage, s.since)
 		}
 	}
 	for _, s := range symptoms {
-		s.stopped = cmp.Or(s.since, lastOutage, checker.Never)
-		if s.role > invariant || s.at == checker.Never {
+		s.stopped = cmp.Or(s.since, lastOutage, record.Never)
+		if s.role > invariant || s.at == record.Never {
 			continue
 		}
 		for i := range ops {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/crashpoint"
 	"coup/history/membership"
@@ -67,7 +68,7 @@ func faultsOf(injections []actions.Injection) (faults []*fault) {
 
 func newFault(in actions.Injection) *fault {
 	f := &fault{Event: in.Install, source: in, class: in.Class, begun: in.Install.Start, injected: in.Install.End,
-		cleared: checker.Never, lost: map[string]*cluster.LostData{}}
+		cleared: record.Never, lost: map[string]*cluster.LostData{}}
 	f.addEffects(in.Install)
 	if heal := in.Heal; heal.Phase == nemesis.Heal {
 		f.addEffects(heal)
@@ -246,7 +247,7 @@ func (f *fault) action(s *symptom) string {
 		when = "in the first start"
 	} else if hang := s.changesHangSince(); f.class == nemesis.ClassMembership && f.begun < hang && hang < f.cleared {
 		when = fmt.Sprintf("from %s until changes began to hang at %s", format.Time(f.begun), format.Time(hang))
-	} else if f.cleared != checker.Never && len(f.killed) == 0 {
+	} else if f.cleared != record.Never && len(f.killed) == 0 {
 		when = fmt.Sprintf("from %s to %s", format.Time(f.begun), format.Time(f.cleared))
 	} else if f.killsAfterWaiting() {
 		when = fmt.Sprintf("between %s and %s", format.Time(f.begun), format.Time(f.injected))

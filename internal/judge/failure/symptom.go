@@ -29,7 +29,7 @@ const (
 
 // A symptom is a classified reason.
 type symptom struct {
-	checker.Reason
+	record.Reason
 	index        int // in the verdict's reasons, or omitted
 	role         role
 	anomaly      string
@@ -39,7 +39,7 @@ type symptom struct {
 	nodes        []string // the most affected one first
 	firstStart   bool
 	ended        bool // it is an outage after which operations succeeded again
-	// since and at enclose the evidence. For a missed write, since is the time of that write. Both are checker.Never
+	// since and at enclose the evidence. For a missed write, since is the time of that write. Both are record.Never
 	// if the time is unknown.
 	since, at  time.Duration
 	good       time.Duration // when a lost write was last seen; 0 if that is unknown
@@ -151,7 +151,7 @@ func (s *symptom) followsFrom(other *symptom) bool {
 			(s.suspect() == other.suspect() || other.at <= s.at)
 	case outage, partial:
 		if other.role == outage {
-			undated := s.since == 0 && s.at == checker.Never // it describes the end of the run
+			undated := s.since == 0 && s.at == record.Never // it describes the end of the run
 			return other.since <= s.at && s.since <= other.at && !(undated && other.ended)
 		}
 		if other.anomaly == lostWrite { // clients may depend on what was lost, such as a table
@@ -194,12 +194,12 @@ func notWordChars(r rune) bool {
 }
 
 // classify derives what it can from a reason alone. nodes lists the names of all nodes.
-func classify(index int, r checker.Reason, nodes []string) *symptom {
+func classify(index int, r record.Reason, nodes []string) *symptom {
 	a := AnomalyOf(r, nodes)
 	r.Anomaly, r.Rule = &a, cmp.Or(r.Rule, a.Rule)
 	s := &symptom{Reason: r, index: index, role: primary, count: 1, nodes: a.Nodes, firstStart: len(a.FirstStart) > 0}
 	s.since, s.at = span(r)
-	if r.Verdict == checker.Violation && a.Crash == nil || a.Kind == record.AnomalyMore {
+	if r.Verdict == record.Violation && a.Crash == nil || a.Kind == record.AnomalyMore {
 		s.count = max(1, a.Count)
 	}
 	message := firstSentence(a.Message)
@@ -224,7 +224,7 @@ func classify(index int, r checker.Reason, nodes []string) *symptom {
 		s.specific = true
 		s.anomaly, s.headline = r.Checker+": "+cmp.Or(shorten(mask(message, nodes)), "*"), s.headline+": "+shorten(message)
 	case a.Kind == record.AnomalyInvariant:
-		if s.headline = invariantHeadline(r); r.Verdict == checker.Violation && raftRule.MatchString(r.Rule) {
+		if s.headline = invariantHeadline(r); r.Verdict == record.Violation && raftRule.MatchString(r.Rule) {
 			s.role = invariant
 		}
 	case a.Kind == record.AnomalyIsolation:
@@ -286,20 +286,20 @@ func (s *symptom) withOthers(variants []checker.Variant, v checker.Variant) []ch
 var raftRule = regexp.MustCompile(`^[IL]\d+$`)
 
 // span returns the times that enclose the evidence for a reason.
-func span(r checker.Reason) (since, at time.Duration) {
+func span(r record.Reason) (since, at time.Duration) {
 	since, at = r.Anomaly.Since, cmp.Or(r.Anomaly.At, r.At)
 	// The last operation with a response contradicts the one before it.
-	answered := slices.DeleteFunc(slices.Clone(r.Proof), func(op checker.Operation) bool { return op.To == 0 })
+	answered := slices.DeleteFunc(slices.Clone(r.Proof), func(op record.Operation) bool { return op.To == 0 })
 	if since == 0 && len(answered) > 1 {
 		since = answered[len(answered)-2].From
 	}
 	switch {
-	case at == 0 && r.Verdict == checker.Unavailable: // it outlasted the workload
-		return since, checker.Never
+	case at == 0 && r.Verdict == record.Unavailable: // it outlasted the workload
+		return since, record.Never
 	case at == 0 && r.Anomaly.Crash != nil:
-		return cmp.Or(since, checker.Never), checker.Never
+		return cmp.Or(since, record.Never), record.Never
 	}
-	at = cmp.Or(at, since, checker.Never)
+	at = cmp.Or(at, since, record.Never)
 	return min(cmp.Or(since, at), at), at
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/checker/doubt"
 	"coup/internal/cluster/outside"
 )
@@ -92,10 +93,10 @@ func (s Suspect) String() string {
 }
 
 // Doubts returns a reason for each suspect that is not dismissed.
-func Doubts(suspects []Suspect) (reasons []checker.Reason) {
+func Doubts(suspects []Suspect) (reasons []record.Reason) {
 	for _, s := range suspects {
 		if dismissed, _ := s.Rule(); !dismissed {
-			reasons = append(reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: checker.NameCrashPoints,
+			reasons = append(reasons, record.Reason{Verdict: record.Inconclusive, Checker: checker.NameCrashPoints,
 				Text: s.String(), Doubt: doubt.UnconfirmedImage})
 		}
 	}

@@ -41,7 +41,7 @@ func React(rules exits.Rules, all []record.Incident) exits.Reaction {
 }
 
 // Reasons returns the violations and outages that the incidents show.
-func (r Record) Reasons(rules exits.Rules) (reasons []checker.Reason) {
+func (r Record) Reasons(rules exits.Rules) (reasons []record.Reason) {
 	if len(r.Incidents) == 0 {
 		return nil
 	}
@@ -54,12 +54,12 @@ func (r Record) Reasons(rules exits.Rules) (reasons []checker.Reason) {
 		rules.Past.Served = r.Members
 		reasons = rules.Judge(record.Evidence{Incidents: r.Incidents}).Reasons
 	}
-	return slices.DeleteFunc(reasons, func(r checker.Reason) bool { return !failure.IsSymptom(r) })
+	return slices.DeleteFunc(reasons, func(r record.Reason) bool { return !failure.IsSymptom(r) })
 }
 
 // outage returns the anomaly that a run would find, so that it gets the signature that a live crash would.
-func outage(missed record.Incident) checker.Reason {
-	r := checker.Reason{Verdict: checker.Unavailable, Checker: checker.NameAvailability, At: missed.At}
+func outage(missed record.Incident) record.Reason {
+	r := record.Reason{Verdict: record.Unavailable, Checker: checker.NameAvailability, At: missed.At}
 	r.Anomaly = &record.Anomaly{Kind: record.AnomalyOutage, Since: r.At, At: r.At}
 	switch limit := format.Short(missed.Limit.Round(time.Second)); {
 	case len(missed.Hits) > 0:
@@ -84,7 +84,7 @@ func outage(missed record.Incident) checker.Reason {
 
 // Failure returns the failure for a trial's reasons. Neither they nor the events may be empty. ops is the history that
 // shows wrong data, if any. If the reasons are several failures, it returns the first that is not known, if any is.
-func (r Record) Failure(reasons []checker.Reason, ops []history.Op, known []checker.KnownFailure) checker.Failure {
+func (r Record) Failure(reasons []record.Reason, ops []history.Op, known []checker.KnownFailure) checker.Failure {
 	title := strings.TrimSuffix(reasons[0].Text, ".") // a failure that cannot be classified must still reach the verdict
 	found := failure.Group(reasons, failure.Run{Members: r.Members, Ops: ops, Events: r.Events})
 	if len(found) == 0 {

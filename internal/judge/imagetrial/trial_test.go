@@ -13,7 +13,7 @@ import (
 
 func TestAKnownFailureDoesNotHideAnotherOnTheSameImage(t *testing.T) {
 	r := Record{Members: []string{"n1", "n2"}, Events: []nemesis.Event{{ID: 1}}}
-	var reasons []checker.Reason
+	var reasons []record.Reason
 	for i, status := range []string{"signal: aborted", "signal: segmentation fault"} {
 		exit := record.Incident{Kind: record.IncidentExit, Node: r.Members[i], At: 9, Exit: &record.Exit{Status: status}}
 		reasons = append(reasons, React(exits.Rules{}, []record.Incident{exit}).Reason)
@@ -26,7 +26,7 @@ func TestAKnownFailureDoesNotHideAnotherOnTheSameImage(t *testing.T) {
 
 func TestAFailureWarnsOfFilesThatItsImageLacks(t *testing.T) {
 	r := Record{Members: []string{"n1"}, Events: []nemesis.Event{{ID: 1}}}
-	reasons := []checker.Reason{outage(record.Incident{At: 9})}
+	reasons := []record.Reason{outage(record.Incident{At: 9})}
 	require.Empty(t, r.Failure(reasons, nil, nil).Hint)
 	r.ChangedWorkDir = true
 	require.Contains(t, r.Failure(reasons, nil, nil).Hint, "working directory")

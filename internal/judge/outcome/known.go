@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge"
 	"coup/internal/judge/failure"
 )
@@ -24,7 +25,7 @@ func (o Outcome) WithKnown(entries []checker.KnownFailure) Outcome {
 		o.Accepted = true
 		o.Listed = links
 	case !o.Accepted:
-		o.Verdict = checker.Inconclusive
+		o.Verdict = record.Inconclusive
 		o.Reasons = slices.Concat(obstacles[:1], o.Reasons)
 	}
 	return o
@@ -50,19 +51,19 @@ func (o Outcome) links(entries []checker.KnownFailure) (links []string) {
 // failedOnlyByFailures reports whether the verdict would be no worse than inconclusive without the distinct failures.
 func (o Outcome) failedOnlyByFailures() bool {
 	if o.Searched { // it merges some causes of a signature, so only it can match them
-		return o.Verdict == checker.Pass
+		return o.Verdict == record.Pass
 	}
 	hasUngroupedSymptom := func(run Outcome) bool {
 		return len(run.DistinctFailures) == 0 && slices.ContainsFunc(run.Reasons, failure.IsSymptom)
 	}
-	isHarnessError := func(r checker.Reason) bool { return r.Verdict == checker.Harness }
-	failed := o.Verdict == checker.Violation || o.Verdict == checker.Unavailable
+	isHarnessError := func(r record.Reason) bool { return r.Verdict == record.Harness }
+	failed := o.Verdict == record.Violation || o.Verdict == record.Unavailable
 	return failed && !slices.ContainsFunc(o.Runs(), hasUngroupedSymptom) &&
 		!slices.ContainsFunc(o.AllReasons(), isHarnessError)
 }
 
 // obstacles returns what keeps a test from passing although all its failures are known.
-func (o Outcome) obstacles(links []string) []checker.Reason {
+func (o Outcome) obstacles(links []string) []record.Reason {
 	if o.Searched {
 		return nil
 	}
@@ -73,7 +74,7 @@ func (o Outcome) obstacles(links []string) []checker.Reason {
 		if o.Kind == Run && !o.Interrupted {
 			text += " Set keep-going = true to continue after them."
 		}
-		obstacles = append(obstacles, checker.Reason{Verdict: checker.Inconclusive, Text: text})
+		obstacles = append(obstacles, record.Reason{Verdict: record.Inconclusive, Text: text})
 	}
 	return obstacles
 }

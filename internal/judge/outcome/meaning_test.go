@@ -5,15 +5,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/internal/checker/doubt"
 )
 
 // Catches a headline that hides a doubtful failure deep in a test, or blames a part that does not count.
 func TestHeadlineGivesTheReasonOfAPart(t *testing.T) {
-	short := OfReasons("short", []checker.Reason{{Verdict: checker.Inconclusive, Gap: record.GapCoverage}})
-	exited := OfReasons("exited", []checker.Reason{{Verdict: checker.Inconclusive, Doubt: doubt.WrongClock}})
+	short := OfReasons("short", []record.Reason{{Verdict: record.Inconclusive, Gap: record.GapCoverage}})
+	exited := OfReasons("exited", []record.Reason{{Verdict: record.Inconclusive, Doubt: doubt.WrongClock}})
 	require.Contains(t, Combine(true, short, Combine(true, exited)).Meaning(), "(wrong-clock)")
 
 	exited.Accepted = true

@@ -49,16 +49,16 @@ type Outcome struct {
 }
 
 // Of returns an outcome that has only a verdict, and the texts of its reasons.
-func Of(name string, verdict checker.Verdict, reasons ...string) Outcome {
+func Of(name string, verdict record.Verdict, reasons ...string) Outcome {
 	o := Outcome{Name: name, Report: checker.Report{Verdict: verdict}}
 	for _, text := range reasons {
-		o.Reasons = append(o.Reasons, checker.Reason{Text: text})
+		o.Reasons = append(o.Reasons, record.Reason{Text: text})
 	}
 	return o
 }
 
 // OfReasons returns an outcome whose verdict is that of its worst reason. It passes if it has none.
-func OfReasons(name string, reasons []checker.Reason) Outcome {
+func OfReasons(name string, reasons []record.Reason) Outcome {
 	o := Of(name, record.Decide(reasons))
 	o.Reasons = reasons
 	return o
@@ -74,28 +74,28 @@ func OfRun(dir string, r checker.Report) Outcome { return Outcome{Kind: Run, Dir
 // none, or is not complete. There is one exception: parts with Votes that merely tested too little are outvoted by as
 // many that passed.
 func Combine(complete bool, parts ...Outcome) Outcome {
-	whole := Outcome{Report: checker.Report{Verdict: checker.Pass}, Parts: parts}
+	whole := Outcome{Report: checker.Report{Verdict: record.Pass}, Parts: parts}
 	lead := 0 // of the votes for a pass
 	for _, part := range parts {
 		if part.Votes > 0 && part.TestedTooLittle() {
 			lead -= part.Votes
 			continue
 		}
-		if part.Counted() == checker.Pass {
+		if part.Counted() == record.Pass {
 			lead += part.Votes
 		}
-		whole.Verdict = checker.Worst(whole.Verdict, part.Counted())
+		whole.Verdict = record.Worst(whole.Verdict, part.Counted())
 	}
 	if !complete || len(parts) == 0 || lead < 0 {
-		whole.Verdict = checker.Worst(whole.Verdict, checker.Inconclusive)
+		whole.Verdict = record.Worst(whole.Verdict, record.Inconclusive)
 	}
 	return whole
 }
 
 // Counted returns the verdict with which a part counts for the whole.
-func (o Outcome) Counted() checker.Verdict {
+func (o Outcome) Counted() record.Verdict {
 	if o.Accepted {
-		return checker.Pass
+		return record.Pass
 	}
 	return o.Verdict
 }
@@ -109,7 +109,7 @@ func (o Outcome) Runs() []Outcome {
 }
 
 // AllReasons returns the reasons of a test, including those of its runs.
-func (o Outcome) AllReasons() []checker.Reason {
+func (o Outcome) AllReasons() []record.Reason {
 	all := slices.Clone(o.Reasons)
 	for _, run := range o.Runs() {
 		all = append(all, run.Reasons...)
@@ -140,7 +140,7 @@ func (o Outcome) Rows() [][]string {
 	for _, part := range o.Parts {
 		rows = append(rows, part.row(""))
 		for _, inner := range part.Parts {
-			if inner.Counted() != checker.Pass {
+			if inner.Counted() != record.Pass {
 				rows = append(rows, inner.row("- "))
 			}
 		}

@@ -3,14 +3,14 @@ package outcome
 import (
 	"slices"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge"
 )
 
 // TestedTooLittle reports whether a run is inconclusive although nothing went wrong in it.
 func (o Outcome) TestedTooLittle() bool {
-	waivable := func(r checker.Reason) bool { return r.Waiver != "" } // it needs the user's decision
-	return o.Verdict == checker.Inconclusive && len(o.Reasons) > 0 && len(judge.BesideKnown(o.Reasons)) == 0 &&
+	waivable := func(r record.Reason) bool { return r.Waiver != "" } // it needs the user's decision
+	return o.Verdict == record.Inconclusive && len(o.Reasons) > 0 && len(judge.BesideKnown(o.Reasons)) == 0 &&
 		!slices.ContainsFunc(o.Reasons, waivable)
 }
 

@@ -11,32 +11,32 @@ import (
 )
 
 func TestOnlyRunsThatTestedTooLittleAreOutvoted(t *testing.T) {
-	inconclusive := func(r checker.Reason) Outcome {
-		r.Verdict = checker.Inconclusive
-		return OfReasons("", []checker.Reason{{Verdict: checker.Inconclusive, Gap: record.GapCoverage}, r})
+	inconclusive := func(r record.Reason) Outcome {
+		r.Verdict = record.Inconclusive
+		return OfReasons("", []record.Reason{{Verdict: record.Inconclusive, Gap: record.GapCoverage}, r})
 	}
-	pass := Of("", checker.Pass)
-	short := inconclusive(checker.Reason{Checker: checker.NameRun})
-	panicked := inconclusive(checker.Reason{Checker: checker.NameAvailability, Doubt: doubt.InternalError})
-	unchecked := inconclusive(checker.Reason{Checker: checker.NameObjects, Doubt: doubt.Undecided})
+	pass := Of("", record.Pass)
+	short := inconclusive(record.Reason{Checker: checker.NameRun})
+	panicked := inconclusive(record.Reason{Checker: checker.NameAvailability, Doubt: doubt.InternalError})
+	unchecked := inconclusive(record.Reason{Checker: checker.NameObjects, Doubt: doubt.Undecided})
 	for name, c := range map[string]struct {
 		runs []Outcome
-		want checker.Verdict
+		want record.Verdict
 	}{
-		"no runs":            {nil, checker.Inconclusive},
-		"half are short":     {[]Outcome{short, pass, short, pass}, checker.Pass},
-		"most are short":     {[]Outcome{short, pass, short}, checker.Inconclusive},
-		"a doubt":            {[]Outcome{short, panicked, pass, pass, pass}, checker.Inconclusive},
-		"an unchecked key":   {[]Outcome{pass, pass, unchecked}, checker.Inconclusive},
-		"no reason is known": {[]Outcome{pass, pass, Of("", checker.Inconclusive)}, checker.Inconclusive},
-		"a violation":        {[]Outcome{short, short, Of("", checker.Violation)}, checker.Violation},
+		"no runs":            {nil, record.Inconclusive},
+		"half are short":     {[]Outcome{short, pass, short, pass}, record.Pass},
+		"most are short":     {[]Outcome{short, pass, short}, record.Inconclusive},
+		"a doubt":            {[]Outcome{short, panicked, pass, pass, pass}, record.Inconclusive},
+		"an unchecked key":   {[]Outcome{pass, pass, unchecked}, record.Inconclusive},
+		"no reason is known": {[]Outcome{pass, pass, Of("", record.Inconclusive)}, record.Inconclusive},
+		"a violation":        {[]Outcome{short, short, Of("", record.Violation)}, record.Violation},
 	} {
 		var seeds Seeds
 		for _, run := range c.runs {
 			seeds.Add(run)
 		}
 		require.Equal(t, c.want, seeds.Outcome(true).Verdict, name)
-		require.Equal(t, checker.Worst(c.want, checker.Inconclusive), seeds.Outcome(false).Verdict, name)
+		require.Equal(t, record.Worst(c.want, record.Inconclusive), seeds.Outcome(false).Verdict, name)
 	}
-	require.Equal(t, checker.Inconclusive, Combine(true, pass, pass, short).Verdict, "other parts have no votes")
+	require.Equal(t, record.Inconclusive, Combine(true, pass, pass, short).Verdict, "other parts have no votes")
 }

@@ -5,7 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/progress"
+	"coup/checker/record"
 	"coup/internal/format"
 )
 
@@ -16,7 +17,7 @@ const EnoughShare = 4
 // Untested returns why a test that failed cannot have reached a known failure, or "" if it can have.
 func (o Outcome) Untested() string {
 	const unserved = "no operation succeeded"
-	injected := func(row checker.CoverageRow) bool { return row.Windows > 0 }
+	injected := func(row progress.CoverageRow) bool { return row.Windows > 0 }
 	switch {
 	case (o.Kind == Run || o.Kind == Soak) && o.Stats.OK == 0:
 		return unserved
@@ -53,7 +54,7 @@ func (o Outcome) seedsCutShort() string {
 	short := 0
 	for _, run := range o.Parts {
 		total += run.Took
-		if run.Verdict == checker.Pass || run.Shortfall() == "" {
+		if run.Verdict == record.Pass || run.Shortfall() == "" {
 			tested += run.Took
 		} else {
 			short++

@@ -10,6 +10,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/internal/judge/failure"
 )
 
@@ -18,7 +19,7 @@ func TestACauseIsOfferedOnlyAfterAControl(t *testing.T) {
 		Suspects: []checker.Suspect{{Fault: "sql-reindex+load"}}}
 	after := func(succeeded int, shown ...checker.Failure) []checker.KnownFailure {
 		found := []checker.Failure{skew, skew}
-		applyControl(t, found, checker.Report{Stats: checker.Stats{OK: succeeded}, DistinctFailures: shown})
+		applyControl(t, found, checker.Report{Stats: stats.Stats{OK: succeeded}, DistinctFailures: shown})
 		return failure.Offer(found)
 	}
 	require.Empty(t, failure.Offer([]checker.Failure{skew}))
@@ -48,7 +49,7 @@ func TestAControlWithAnotherErrorNumberDoesNotClearTheSuspect(t *testing.T) {
 		Suspects: []checker.Suspect{{ID: 1}}}
 	found := []checker.Failure{full, full}
 	found[1].Title = "page: errno 5"
-	applyControl(t, found, checker.Report{Stats: checker.Stats{OK: 9}, DistinctFailures: found[1:]})
+	applyControl(t, found, checker.Report{Stats: stats.Stats{OK: 9}, DistinctFailures: found[1:]})
 	require.False(t, found[0].NeedsNoFault)
 	require.True(t, found[1].NeedsNoFault)
 }

@@ -75,7 +75,7 @@ func (c Change) Judge(recorded checker.Failure, run checker.Report, faithful boo
 }
 
 // Decide is like Judge, for a run that has been compared already.
-func (c Change) Decide(match Match, verdict checker.Verdict, faithful bool) Answer {
+func (c Change) Decide(match Match, verdict record.Verdict, faithful bool) Answer {
 	// The symptom of one bug can change with the faults and the size. Otherwise, another symptom may be another bug.
 	symptomVaries := c == FewerFaults || c == AnotherSize
 	switch {
@@ -83,7 +83,7 @@ func (c Change) Decide(match Match, verdict checker.Verdict, faithful bool) Answ
 		return Reproduced
 	case match != NoFailure:
 		return Other
-	case faithful && (verdict == checker.Pass || c.OmitsFaults() && verdict != checker.Harness):
+	case faithful && (verdict == record.Pass || c.OmitsFaults() && verdict != record.Harness):
 		return Absent
 	}
 	return Undecided
@@ -91,7 +91,7 @@ func (c Change) Decide(match Match, verdict checker.Verdict, faithful bool) Answ
 
 // Due returns for how long the workload of a run had lasted when a failure showed. A timer or a growing file may be the
 // cause, so a shorter run cannot show that the failure is absent.
-func Due(f checker.Failure, t checker.Timeline) time.Duration {
+func Due(f checker.Failure, t record.Timeline) time.Duration {
 	if t.Load == 0 || f.Kind == record.AnomalyCannotRestart || f.Checker == checker.NameCrashPoints {
 		return 0 // only a start matters
 	}
@@ -100,7 +100,7 @@ func Due(f checker.Failure, t checker.Timeline) time.Duration {
 }
 
 // Lasted returns for how long a run could have shown a failure, on the scale of [Due].
-func Lasted(t checker.Timeline) time.Duration {
+func Lasted(t record.Timeline) time.Duration {
 	if t.Load == 0 {
 		return 0
 	}

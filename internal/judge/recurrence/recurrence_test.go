@@ -15,19 +15,19 @@ func TestTheAnswerForEachChange(t *testing.T) {
 	similar := recorded
 	similar.Title = "page: errno 5"
 	for name, c := range map[string]struct {
-		verdict  checker.Verdict
+		verdict  record.Verdict
 		shown    []checker.Failure
 		faithful bool
 		want     [4]Answer // by change
 	}{
-		"the same": {checker.Violation, []checker.Failure{similar, recorded}, false,
+		"the same": {record.Violation, []checker.Failure{similar, recorded}, false,
 			[4]Answer{Reproduced, Reproduced, Reproduced, Reproduced}},
-		"similar":      {checker.Violation, []checker.Failure{similar}, true, [4]Answer{Other, Reproduced, Reproduced, Other}},
-		"different":    {checker.Unavailable, []checker.Failure{{Signature: "outage"}}, true, [4]Answer{Other, Other, Other, Other}},
-		"a pass":       {checker.Pass, nil, true, [4]Answer{Absent, Absent, Absent, Absent}},
-		"unfaithful":   {checker.Pass, nil, false, [4]Answer{Undecided, Undecided, Undecided, Undecided}},
-		"inconclusive": {checker.Inconclusive, nil, true, [4]Answer{Undecided, Undecided, Absent, Absent}},
-		"an error":     {checker.Harness, nil, true, [4]Answer{Undecided, Undecided, Undecided, Undecided}},
+		"similar":      {record.Violation, []checker.Failure{similar}, true, [4]Answer{Other, Reproduced, Reproduced, Other}},
+		"different":    {record.Unavailable, []checker.Failure{{Signature: "outage"}}, true, [4]Answer{Other, Other, Other, Other}},
+		"a pass":       {record.Pass, nil, true, [4]Answer{Absent, Absent, Absent, Absent}},
+		"unfaithful":   {record.Pass, nil, false, [4]Answer{Undecided, Undecided, Undecided, Undecided}},
+		"inconclusive": {record.Inconclusive, nil, true, [4]Answer{Undecided, Undecided, Absent, Absent}},
+		"an error":     {record.Harness, nil, true, [4]Answer{Undecided, Undecided, Undecided, Undecided}},
 	} {
 		run := checker.Report{Verdict: c.verdict, DistinctFailures: c.shown}
 		for change, want := range c.want {
@@ -37,7 +37,7 @@ func TestTheAnswerForEachChange(t *testing.T) {
 }
 
 func TestAFailureIsDueWithinTheWorkload(t *testing.T) {
-	timeline := checker.Timeline{Load: 10, Quiet: 70, End: 90}
+	timeline := record.Timeline{Load: 10, Quiet: 70, End: 90}
 	for at, want := range map[time.Duration]time.Duration{0: 60, 5: 0, 37: 27, 80: 60} {
 		require.Equal(t, want, Due(checker.Failure{At: at}, timeline))
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/model"
 	"coup/checker/txn"
 	"coup/internal/checker/doubt"
 	"coup/internal/checker/excuses"
@@ -132,8 +133,8 @@ func findExactly(name string) (Rule, bool) {
 	if term, found := otherForms[plain(name)]; found {
 		return Find(term)
 	}
-	for _, m := range checker.Models() {
-		if plain(m.Name) == plain(name) && m.Name == checker.Register {
+	for _, m := range model.Models() {
+		if plain(m.Name) == plain(name) && m.Name == model.Register {
 			return Find(checker.NameLinearizability)
 		} else if plain(m.Name) == plain(name) {
 			return Find(checker.NameObjects)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/model"
 	"coup/internal/checker/doubt"
 	"coup/internal/checker/excuses"
 )
@@ -52,7 +53,7 @@ func TestEveryCheckerIsExplained(t *testing.T) {
 		}
 	}
 	require.Subset(t, names, []string{checker.NameCrashPoints, checker.NameVotes, "runs", "invariants"})
-	for _, m := range checker.Models() {
+	for _, m := range model.Models() {
 		names = append(names, m.Name)
 	}
 	for _, name := range names {

@@ -9,12 +9,13 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge"
 )
 
 // Answers are the opening of a report.
 type Answers struct {
-	Verdict  checker.Verdict
+	Verdict  record.Verdict
 	Headline string // the title of Failure, or else the meaning of the verdict
 	Lines    []Line
 	Failure  *Failure `text:"whole"` // the one that the lines describe; may be nil
@@ -80,7 +81,7 @@ func (t Test) Answers() Answers {
 		a.Lines = f.lines()
 		a.Add(Others, otherTitles(r.DistinctFailures, f.Failure))
 	}
-	if waivers := judge.Waivers(r.Reasons); r.Verdict == checker.Inconclusive {
+	if waivers := judge.Waivers(r.Reasons); r.Verdict == record.Inconclusive {
 		a.Add(Waive, strings.Join(waivers[:min(len(waivers), maxWaivers)], "; and "))
 	}
 	a.Add(History, t.history())
@@ -88,11 +89,11 @@ func (t Test) Answers() Answers {
 		a.Lines = append(a.Lines, Line{Label: Porcupine, Text: "Porcupine's page for " + f.Porcupine.Key,
 			Page: f.Porcupine.Path})
 	}
-	if r.Scope == nil || r.Stats.Invoked == 0 && r.Verdict != checker.Pass {
+	if r.Scope == nil || r.Stats.Invoked == 0 && r.Verdict != record.Pass {
 		return a
 	}
 	label := Faults
-	if r.Verdict == checker.Pass && len(r.DistinctFailures) == 0 && len(r.Scope.Injected)+disruptions(r).LeaderExits > 0 {
+	if r.Verdict == record.Pass && len(r.DistinctFailures) == 0 && len(r.Scope.Injected)+disruptions(r).LeaderExits > 0 {
 		label = Survived
 	}
 	a.Add(label, faults(r))
@@ -121,7 +122,7 @@ func (a Answers) Describes(f checker.Failure) bool {
 
 // Meaning is like Report.Meaning, but does not deny the known failures of a search that passed.
 func Meaning(r checker.Report) string {
-	if r.Verdict == checker.Pass && len(r.DistinctFailures) > 0 {
+	if r.Verdict == record.Pass && len(r.DistinctFailures) > 0 {
 		return "only known failures were found in what was tested"
 	}
 	return r.Meaning()

@@ -10,6 +10,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/checker/register"
 	"coup/checker/stats"
 	"coup/internal/results/rundir"
 )
@@ -25,11 +26,11 @@ func textOf(a Answers, label string) string {
 
 // Catches a claim of linearizability, or of Porcupine's work, that goes beyond what was checked.
 func TestTheHistoryIsCalledLinearizableOnlyIfItWasFoundSo(t *testing.T) {
-	result := func(name string, v checker.Verdict) []checker.Result {
+	result := func(name string, v record.Verdict) []checker.Result {
 		return []checker.Result{{Name: name, Verdict: v, Summary: "2 of 2 sets are consistent."}}
 	}
-	scope := func(porcupineKeys, porcupineOps, suspects int) *checker.Scope {
-		return &checker.Scope{Keys: 9, LinearizableOps: 900, PorcupineKeys: porcupineKeys, PorcupineOps: porcupineOps,
+	scope := func(porcupineKeys, porcupineOps, suspects int) *record.Scope {
+		return &record.Scope{Keys: 9, LinearizableOps: 900, PorcupineKeys: porcupineKeys, PorcupineOps: porcupineOps,
 			SuspectKeys: suspects}
 	}
 	for want, r := range map[string]checker.Report{
@@ -41,20 +42,20 @@ func TestTheHistoryIsCalledLinearizableOnlyIfItWasFoundSo(t *testing.T) {
 		"linearizable: 900 operations on 9 keys, checked by coup's own algorithm and not by Porcupine": {
 			Scope: scope(0, 0, 0)},
 		"not linearizable: 1 of 9 keys did not pass; Porcupine checked 950 operations on 9 keys": {
-			Scope: scope(9, 950, 1), Checkers: result(checker.NameLinearizability, checker.Violation)},
+			Scope: scope(9, 950, 1), Checkers: result(checker.NameLinearizability, record.Violation)},
 		"not linearizable": {Scope: scope(9, 900, 0), DistinctFailures: []checker.Failure{
-			{Checker: checker.NameLinearizability, Verdict: checker.Violation, Known: "link"}}},
+			{Checker: checker.NameLinearizability, Verdict: record.Violation, Known: "link"}}},
 		"linearizability is undecided: 1 of 9 keys did not pass; Porcupine checked 900 operations on 8 keys": {
 			Scope: scope(8, 900, 1)},
 		"loses data or repeats IDs between windows; the check of linearizability found nothing in 900 operations on 9 " +
-			"keys, all checked by Porcupine": {Scope: scope(9, 900, 0), Checkers: result(checker.NameDurability, checker.Violation)},
-		"showed no anomaly, which proves nothing after a harness error": {Verdict: checker.Harness, Scope: scope(9, 900, 0)},
-		"satisfies the workload's model: 2 of 2 sets are consistent": {Scope: new(checker.Scope),
-			Checkers: result(checker.NameObjects, checker.Pass)},
-		"no register was checked for linearizability": {Scope: &checker.Scope{Keys: 9},
-			Checkers: []checker.Result{{Name: checker.NameLinearizability, Verdict: checker.Pass, Skipped: true}}},
+			"keys, all checked by Porcupine": {Scope: scope(9, 900, 0), Checkers: result(checker.NameDurability, record.Violation)},
+		"showed no anomaly, which proves nothing after a harness error": {Verdict: record.Harness, Scope: scope(9, 900, 0)},
+		"satisfies the workload's model: 2 of 2 sets are consistent": {Scope: new(record.Scope),
+			Checkers: result(checker.NameObjects, record.Pass)},
+		"no register was checked for linearizability": {Scope: &record.Scope{Keys: 9},
+			Checkers: []checker.Result{{Name: checker.NameLinearizability, Verdict: record.Pass, Skipped: true}}},
 		"linearizable: 70 operations on 7 keys, checked by coup's own algorithm and not by Porcupine": {
-			Linearizability: checker.LinearizabilityResult{Keys: 7, Ops: 70}},
+			Linearizability: register.LinearizabilityResult{Keys: 7, Ops: 70}},
 	} {
 		r.Stats.Invoked = 1
 		require.Equal(t, want, textOf(Test{Report: r}.Answers(), History))
@@ -62,20 +63,20 @@ func TestTheHistoryIsCalledLinearizableOnlyIfItWasFoundSo(t *testing.T) {
 }
 
 func TestOnlyAPassHasSurvived(t *testing.T) {
-	r := checker.Report{Verdict: checker.Pass, Stats: checker.Stats{Invoked: 1}, Scope: &checker.Scope{
+	r := checker.Report{Verdict: record.Pass, Stats: stats.Stats{Invoked: 1}, Scope: &record.Scope{
 		Injected: []string{"kill-leader"}, Injections: 2, Disruptions: &record.Disruptions{Kills: 2}}}
 	const text = "2 kills (none seen to hit a leader), 0 partitions and 0 membership changes; 2 injections of kill-leader"
 	require.Equal(t, text, textOf(Of("", r), Survived))
 	require.Equal(t, "none was measured", textOf(Of("", r), Failover))
-	r.DistinctFailures = []checker.Failure{{Verdict: checker.Violation, Known: "link"}}
+	r.DistinctFailures = []checker.Failure{{Verdict: record.Violation, Known: "link"}}
 	require.Equal(t, text, textOf(Of("", r), Faults))
 	require.Equal(t, "only known failures were found in what was tested", Of("", r).Headline)
 }
 
 // Catches a count of 0 for what an earlier release has not counted.
 func TestAVerdictOfAnEarlierReleaseClaimsNoCounts(t *testing.T) {
-	a := Of("", checker.Report{Verdict: checker.Pass, Scope: &checker.Scope{Injected: []string{"split"}},
-		Recovery: []checker.Recovery{{Fault: stats.LeaderExit, Count: 3, Median: time.Second, Longest: 2 * time.Second},
+	a := Of("", checker.Report{Verdict: record.Pass, Scope: &record.Scope{Injected: []string{"split"}},
+		Recovery: []stats.Recovery{{Fault: stats.LeaderExit, Count: 3, Median: time.Second, Longest: 2 * time.Second},
 			{Fault: "kill-all", Count: 1, Median: time.Minute}}})
 	require.Equal(t, "at least 3 planned leader exits; split", textOf(a, Survived))
 	require.Equal(t, "median 1.0s, longest 2.0s after leader-exit", textOf(a, Failover))
@@ -87,14 +88,14 @@ func TestAFailureLeadsWithWhatIsNeededToWorkOnIt(t *testing.T) {
 	run := filepath.Join(dir, "windows", "7")
 	require.NoError(t, os.MkdirAll(filepath.Join(run, rundir.DirPages), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(run, rundir.DirPages, "k3.html"), nil, 0o644))
-	stale := checker.Failure{Verdict: checker.Violation, Title: "n2 returned a stale value", Signature: "stale value",
+	stale := checker.Failure{Verdict: record.Violation, Title: "n2 returned a stale value", Signature: "stale value",
 		Checker: checker.NameLinearizability, Reasons: []int{0},
 		Suspects: []checker.Suspect{{Fault: "split", Text: "n2 lost power after `fsync wal (old 1st)`. It lost 9 bytes."}}}
-	r := checker.Report{Verdict: checker.Violation,
-		DistinctFailures: []checker.Failure{{Verdict: checker.Unavailable, Title: "An outage", Signature: "outage"}, stale},
-		Reasons: []checker.Reason{{Checker: checker.NameLinearizability,
-			Anomaly: &checker.Anomaly{Key: "k3", Kind: record.AnomalyMissedWrite}}},
-		Linearizability: checker.LinearizabilityResult{Suspect: []checker.KeyResult{{Key: "k3", Page: "k3.html"}}}}
+	r := checker.Report{Verdict: record.Violation,
+		DistinctFailures: []checker.Failure{{Verdict: record.Unavailable, Title: "An outage", Signature: "outage"}, stale},
+		Reasons: []record.Reason{{Checker: checker.NameLinearizability,
+			Anomaly: &record.Anomaly{Key: "k3", Kind: record.AnomalyMissedWrite}}},
+		Linearizability: register.LinearizabilityResult{Suspect: []register.KeyResult{{Key: "k3", Page: "k3.html"}}}}
 	require.NoError(t, rundir.WriteVerdict(run, r))
 	require.NoError(t, rundir.WriteJSON(filepath.Join(run, rundir.FileInfo), rundir.Info{Schema: rundir.Schema,
 		Commit: "eeee", EarlierPasses: []rundir.Pass{
@@ -104,7 +105,7 @@ func TestAFailureLeadsWithWhatIsNeededToWorkOnIt(t *testing.T) {
 			{Commit: "dddd", Injected: []string{"split"}, Unfixed: []string{"stale value"}},
 			{Commit: "eeee", Injected: []string{"split"}}}}))
 	r.DistinctFailures[1].In = "windows/7"
-	a := Of(dir, checker.Report{Verdict: checker.Violation, DistinctFailures: r.DistinctFailures})
+	a := Of(dir, checker.Report{Verdict: record.Violation, DistinctFailures: r.DistinctFailures})
 	require.Equal(t, stale.Title, a.Headline)
 	require.Equal(t, []Line{
 		{Label: LikelyCause, Text: "n2 lost power after the first `fsync wal` since the node started."},
@@ -127,22 +128,22 @@ func TestOnlyHashesEnterTheCommandsOfARange(t *testing.T) {
 
 // Catches the report of a membership hang that says that membership was not tested.
 func TestTheFaultThatExposedAFailureIsNoGap(t *testing.T) {
-	a := Of("", checker.Report{Verdict: checker.Unavailable, Stats: checker.Stats{Invoked: 1},
-		Scope: &checker.Scope{UntestedClasses: []string{"clock", "membership"},
-			Skipped: []checker.SkippedFault{{Fault: "concurrent-reconfig", Attempted: true}}},
-		DistinctFailures: []checker.Failure{{Verdict: checker.Unavailable, Kind: record.AnomalyUnfinishedChange,
+	a := Of("", checker.Report{Verdict: record.Unavailable, Stats: stats.Stats{Invoked: 1},
+		Scope: &record.Scope{UntestedClasses: []string{"clock", "membership"},
+			Skipped: []record.SkippedFault{{Fault: "concurrent-reconfig", Attempted: true}}},
+		DistinctFailures: []checker.Failure{{Verdict: record.Unavailable, Kind: record.AnomalyUnfinishedChange,
 			Title: "A membership change never finished"}}})
 	require.Equal(t, "A membership change never finished", a.Headline)
 	require.Equal(t, "clock faults", textOf(a, NotTested))
 }
 
 func TestAPassNamesTheSnapshotsThatItNeverSaw(t *testing.T) {
-	s := &checker.Scope{Injected: []string{"isolate-leader"}, Snapshots: new(false)}
-	gaps := func() string { return textOf(Of("", checker.Report{Verdict: checker.Pass, Scope: s}), NotTested) }
+	s := &record.Scope{Injected: []string{"isolate-leader"}, Snapshots: new(false)}
+	gaps := func() string { return textOf(Of("", checker.Report{Verdict: record.Pass, Scope: s}), NotTested) }
 	require.Equal(t, "no snapshot was seen", gaps())
 	s.Snapshots = new(true)
 	require.Equal(t, "no node logged that it installed a snapshot", gaps())
-	s = s.Merge(&checker.Scope{SnapshotInstalled: true})
+	s = s.Merge(&record.Scope{SnapshotInstalled: true})
 	require.NotContains(t, gaps(), "snapshot")
 }
 
@@ -155,9 +156,9 @@ func TestEndsLeader(t *testing.T) {
 
 // Catches a longest failover that hides the longer outage after a leader failed together with other nodes.
 func TestALongerOutageIsNamedBesideTheFailovers(t *testing.T) {
-	r := checker.Report{Verdict: checker.Pass,
-		Scope: &checker.Scope{Disruptions: &record.Disruptions{LeaderKills: 4, Failovers: map[int64]int{700: 1}}}}
-	r.Stats.Gap = checker.Span{From: time.Second, To: 1710 * time.Millisecond}
+	r := checker.Report{Verdict: record.Pass,
+		Scope: &record.Scope{Disruptions: &record.Disruptions{LeaderKills: 4, Failovers: map[int64]int{700: 1}}}}
+	r.Stats.Gap = record.Span{From: time.Second, To: 1710 * time.Millisecond}
 	require.Equal(t, "700ms (1 measured)", textOf(Of("", r), Failover))
 	r.Stats.Gap.To = 3300 * time.Millisecond
 	require.Equal(t, "700ms (1 measured); longest outage of any kind 2.3s", textOf(Of("", r), Failover))
@@ -165,7 +166,7 @@ func TestALongerOutageIsNamedBesideTheFailovers(t *testing.T) {
 
 // Catches a report that counts partitions, and says that the network was not tested.
 func TestPartsOfOtherFaultsAreNotCalledUntested(t *testing.T) {
-	a := Of("", checker.Report{Verdict: checker.Pass, Scope: &checker.Scope{
+	a := Of("", checker.Report{Verdict: record.Pass, Scope: &record.Scope{
 		UntestedClasses: []string{"network", "process", "clock"}, Disruptions: &record.Disruptions{Partitions: 3}}})
 	require.Equal(t, "process, clock faults; network faults on their own", textOf(a, NotTested))
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
 	"coup/internal/results/rundir"
@@ -97,7 +98,7 @@ func otherTitles(all []checker.Failure, leading checker.Failure) string {
 
 // Leading returns the index of the failure that explains a verdict best: the first with that verdict, and preferably
 // one that is not known. It returns -1 if none has that verdict.
-func Leading(verdict checker.Verdict, all []checker.Failure) int {
+func Leading(verdict record.Verdict, all []checker.Failure) int {
 	if i := slices.IndexFunc(all, func(f checker.Failure) bool { return f.Verdict == verdict && f.Known == "" }); i >= 0 {
 		return i
 	}
@@ -164,7 +165,7 @@ func command(dir string, info rundir.Info, all []checker.Failure, signature stri
 // VisualizationOf returns Porcupine's page for a failure of the run in dir, whose verdict is r. If the failure has
 // none, it returns that of another one. link is the path from the report to dir.
 func VisualizationOf(dir, link string, r checker.Report, signature string) Visualization {
-	var reasons []checker.Reason
+	var reasons []record.Reason
 	f, _ := r.FindFailure(signature)
 	for _, i := range f.Reasons {
 		if i >= 0 && i < len(r.Reasons) {
@@ -182,7 +183,7 @@ func VisualizationOf(dir, link string, r checker.Report, signature string) Visua
 }
 
 // PageOf returns the file name of Porcupine's page for one of the reasons of a verdict, or "" if it has none.
-func PageOf(r checker.Report, reason checker.Reason) string {
+func PageOf(r checker.Report, reason record.Reason) string {
 	if reason.Checker != checker.NameLinearizability {
 		return reason.Page
 	}

@@ -48,7 +48,7 @@ func faults(r checker.Report) string {
 }
 
 // injected counts the injections, and names or counts their types.
-func injected(s *checker.Scope) string {
+func injected(s *record.Scope) string {
 	types := strings.Join(faultname.AllPrinted(s.Injected), ", ")
 	if len(s.Injected) > mostNames {
 		types = format.Of(len(s.Injected), "fault type")
@@ -104,7 +104,7 @@ func failover(r checker.Report) string {
 }
 
 // failoverOfOldVerdict has a median for each fault type, because medians cannot be merged.
-func failoverOfOldVerdict(recovery []checker.Recovery) string {
+func failoverOfOldVerdict(recovery []stats.Recovery) string {
 	var parts []string
 	for _, took := range recovery {
 		if EndsLeader(took.Fault) && took.Median > 0 {
@@ -115,7 +115,7 @@ func failoverOfOldVerdict(recovery []checker.Recovery) string {
 	return strings.Join(parts, "; ")
 }
 
-// EndsLeader reports whether the fault of a checker.Impact ends the leader's process.
+// EndsLeader reports whether the fault of a stats.Impact ends the leader's process.
 // Its recovery is then a failover.
 func EndsLeader(name string) bool {
 	fault, _ := nemesis.Find(name)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 )
 
@@ -35,10 +36,10 @@ func (t Test) history() string {
 	switch result := resultOf(r, checker.NameLinearizability); {
 	case violates(r, checker.NameLinearizability):
 		parts = slices.Insert(parts, 0, "not linearizable"+t.suspectKeys(s))
-	case s.SuspectKeys > 0 || result.Verdict != "" && result.Verdict != checker.Pass:
+	case s.SuspectKeys > 0 || result.Verdict != "" && result.Verdict != record.Pass:
 		parts = append(parts, "linearizability is undecided"+t.suspectKeys(s))
 	case s.Keys == 0 || result.Skipped || s.LinearizableOps == 0 && result.Verdict == "":
-	case r.Verdict == checker.Harness && t.Part == "":
+	case r.Verdict == record.Harness && t.Part == "":
 		parts = append(parts, "showed no anomaly, which proves nothing after a harness error")
 	case len(parts) > 0:
 		parts = append(parts, "the check of linearizability found nothing in "+t.checked(s))
@@ -48,7 +49,7 @@ func (t Test) history() string {
 	for _, c := range otherHistoryCheckers {
 		switch result := resultOf(r, c.name); {
 		case c.standard == "" || result.Verdict == "" || result.Skipped || violates(r, c.name):
-		case result.Verdict == checker.Pass:
+		case result.Verdict == record.Pass:
 			summary := strings.TrimSuffix(format.FirstSentence(result.Summary), ".")
 			parts = append(parts, fmt.Sprintf("satisfies %s: %s", c.standard, summary))
 		default:
@@ -61,9 +62,9 @@ func (t Test) history() string {
 	return strings.Join(parts, "; ")
 }
 
-func scopeOfOldVerdict(r checker.Report) *checker.Scope {
+func scopeOfOldVerdict(r checker.Report) *record.Scope {
 	l := r.Linearizability
-	return &checker.Scope{Keys: l.Keys, PorcupineKeys: l.Porcupine, LinearizableOps: l.Ops, SuspectKeys: len(l.Suspect)}
+	return &record.Scope{Keys: l.Keys, PorcupineKeys: l.Porcupine, LinearizableOps: l.Ops, SuspectKeys: len(l.Suspect)}
 }
 
 // resultOf returns the result of a checker, which is zero if it has none.
@@ -76,14 +77,14 @@ func resultOf(r checker.Report, name string) checker.Result {
 
 // violates reports whether a checker has found a violation. In a series, only the failures may say so.
 func violates(r checker.Report, name string) bool {
-	return resultOf(r, name).Verdict == checker.Violation ||
+	return resultOf(r, name).Verdict == record.Violation ||
 		slices.ContainsFunc(r.DistinctFailures, func(f checker.Failure) bool {
-			return f.Checker == name && f.Verdict == checker.Violation
+			return f.Checker == name && f.Verdict == record.Violation
 		})
 }
 
 // checked says how much was found linearizable, and how much of that by Porcupine.
-func (t Test) checked(s *checker.Scope) string {
+func (t Test) checked(s *record.Scope) string {
 	text := format.Of(s.Keys, "key")
 	if s.LinearizableOps > 0 { // it is missing in the verdicts of earlier releases
 		text = format.Of(s.LinearizableOps, "operation") + " on " + text
@@ -99,7 +100,7 @@ func (t Test) checked(s *checker.Scope) string {
 }
 
 // suspectKeys continues a sentence with the number of keys that did not pass, if that is known.
-func (t Test) suspectKeys(s *checker.Scope) string {
+func (t Test) suspectKeys(s *record.Scope) string {
 	if s.SuspectKeys == 0 {
 		return ""
 	}
@@ -107,7 +108,7 @@ func (t Test) suspectKeys(s *checker.Scope) string {
 	return strings.TrimSpace(text) + "; " + porcupineShare(s)
 }
 
-func porcupineShare(s *checker.Scope) string {
+func porcupineShare(s *record.Scope) string {
 	keys := format.Of(s.PorcupineKeys, "key")
 	if s.PorcupineOps == 0 {
 		return "Porcupine checked " + keys

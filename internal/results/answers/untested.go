@@ -46,7 +46,7 @@ func (t Test) notTested() string {
 	} else if len(skipped) > 0 {
 		gaps = append(gaps, strings.Join(skipped, ", "))
 	}
-	if text := unseenSnapshot(s); text != "" && t.Report.Verdict == checker.Pass {
+	if text := unseenSnapshot(s); text != "" && t.Report.Verdict == record.Pass {
 		gaps = append(gaps, text)
 	}
 	return cmp.Or(strings.Join(gaps, "; "), "no class of faults, and none of the selected types")
@@ -63,7 +63,7 @@ func classesWithinOtherFaults(untested []string, d *record.Disruptions) (classes
 }
 
 // attemptedClasses returns the classes of the faults that were begun without proof, or that a failure suspects.
-func attemptedClasses(s *checker.Scope, f checker.Failure) (classes []string) {
+func attemptedClasses(s *record.Scope, f checker.Failure) (classes []string) {
 	names := judge.AttemptedFaults(s)
 	for _, suspect := range f.Suspects {
 		names = append(names, suspect.Fault)
@@ -80,7 +80,7 @@ func attemptedClasses(s *checker.Scope, f checker.Failure) (classes []string) {
 }
 
 // unseenSnapshot says what is unknown about snapshots, which many bugs need. A simulator has no logs to show them.
-func unseenSnapshot(s *checker.Scope) string {
+func unseenSnapshot(s *record.Scope) string {
 	switch {
 	case s.SnapshotInstalled || len(s.Background) > 0:
 		return ""
@@ -96,7 +96,7 @@ func unseenSnapshot(s *checker.Scope) string {
 // and for a run without the default schedule, whose user has chosen what to test.
 func NextStep(r checker.Report) string {
 	s := r.Scope
-	if r.Verdict != checker.Pass || s == nil ||
+	if r.Verdict != record.Pass || s == nil ||
 		!slices.ContainsFunc(s.Notes, func(note string) bool { return s.NoteKinds[note] == record.NoteSchedule }) {
 		return ""
 	}

@@ -11,18 +11,18 @@ import (
 )
 
 func TestAPassNamesTheStepThatStrengthensItMost(t *testing.T) {
-	s := &checker.Scope{Keys: 1, Operations: []history.F{history.Write}, UntestedClasses: []string{"membership"},
+	s := &record.Scope{Keys: 1, Operations: []history.F{history.Write}, UntestedClasses: []string{"membership"},
 		UnknownRoles: map[string][]string{"kill-leader": {"n1"}},
 		Injected:     []string{"isolate-leader"}, Snapshots: new(false)}
-	require.Empty(t, NextStep(checker.Report{Verdict: checker.Pass, Scope: s}), "the user has chosen the faults")
+	require.Empty(t, NextStep(checker.Report{Verdict: record.Pass, Scope: s}), "the user has chosen the faults")
 	record.AddNotes(s, record.NoteSchedule, "The adaptive schedule injected 9 faults.")
-	step := func() string { return NextStep(checker.Report{Verdict: checker.Pass, Scope: s}) }
+	step := func() string { return NextStep(checker.Report{Verdict: record.Pass, Scope: s}) }
 	require.Contains(t, step(), "`cas`")
 	s.Operations = append(s.Operations, history.CAS)
 	require.Contains(t, step(), "`role`")
 	s.UnknownRoles = nil
 	require.Contains(t, step(), "snapshot")
-	s = s.Merge(&checker.Scope{Snapshots: new(true), UntestedClasses: s.UntestedClasses}).Merge(s)
+	s = s.Merge(&record.Scope{Snapshots: new(true), UntestedClasses: s.UntestedClasses}).Merge(s)
 	s.SkippedChecks = []string{checker.NameStates}
 	require.Contains(t, step(), "`state_hash`")
 	s.SkippedChecks = nil
@@ -33,5 +33,5 @@ func TestAPassNamesTheStepThatStrengthensItMost(t *testing.T) {
 	require.Contains(t, step(), "--duration")
 	record.AddNotes(s, record.NoteAdvice, "Add `demote-member`.")
 	require.Equal(t, "Add `demote-member`.", step())
-	require.Empty(t, NextStep(checker.Report{Verdict: checker.Violation, Scope: s}))
+	require.Empty(t, NextStep(checker.Report{Verdict: record.Violation, Scope: s}))
 }

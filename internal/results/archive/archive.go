@@ -21,6 +21,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/history"
 	"coup/internal/judge"
 	"coup/internal/plaintext"
@@ -75,7 +77,7 @@ const (
 )
 
 // Failed reports whether the run needs attention: it did not pass, and is no longer in progress.
-func (r Run) Failed() bool { return r.Verdict != string(checker.Pass) && r.Verdict != UnderWay }
+func (r Run) Failed() bool { return r.Verdict != string(record.Pass) && r.Verdict != UnderWay }
 
 // List returns the runs in a results directory, newest first. A damaged run is listed with whatever can be read.
 func List(results string) ([]Run, error) { return Newest(results, math.MaxInt) }
@@ -149,8 +151,8 @@ func At(dir string) Run {
 		Command     []string          `json:"command"`
 		Versions    map[string]string `json:"versions"`
 		Started     time.Time         `json:"started"`
-		Timeline    checker.Timeline  `json:"timeline"`
-		Plan        []checker.Plan    `json:"plan"`
+		Timeline    record.Timeline   `json:"timeline"`
+		Plan        []record.Plan     `json:"plan"`
 		Program     *rundir.Program   `json:"program"`
 		Options     json.RawMessage   `json:"options"`
 	}
@@ -204,7 +206,7 @@ func At(dir string) Run {
 	r.Verdict, r.Operations, r.Length = string(checked.Verdict), max(checked.Stats.Invoked, checked.Ops),
 		max(r.Length, checked.Took)
 	if len(checked.Reasons) > 0 {
-		gave := slices.IndexFunc(checked.Reasons, func(why checker.Reason) bool { return why.Verdict == checked.Verdict })
+		gave := slices.IndexFunc(checked.Reasons, func(why record.Reason) bool { return why.Verdict == checked.Verdict })
 		r.Why = checked.Reasons[max(gave, 0)].Text
 	}
 	if checked.DistinctFailures == nil && !r.series {
@@ -291,9 +293,9 @@ func Find(results, name string) (Run, error) {
 
 // recovery returns the recovery times by fault type. For reports of older runs, it computes them from the individual
 // faults.
-func recovery(r checker.Report) []checker.Recovery {
+func recovery(r checker.Report) []stats.Recovery {
 	if r.Recovery == nil {
-		return checker.Recoveries(r.Impact)
+		return stats.Recoveries(r.Impact)
 	}
 	return r.Recovery
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/internal/format"
 	"coup/internal/judge"
 	"coup/internal/results/rundir"
@@ -145,7 +147,7 @@ func measure(r Run, addFigure func(Figure, float64)) error {
 		if err != nil {
 			return err
 		}
-		v.Impact = checker.Impacts(evidence)
+		v.Impact = stats.Impacts(evidence)
 	}
 	timed := func(name string, d time.Duration) {
 		if d > 0 {
@@ -366,25 +368,25 @@ func (r Run) settings() map[string][]string {
 
 // Evaluate returns Violation if a condition holds, Inconclusive if one cannot be decided, and otherwise Pass. If there
 // are conditions, it first checks the verdicts of the runs in B, because the measurements of a failed run mean nothing.
-func Evaluate(conditions []Condition, rows []Row, runsOfB []Run) (verdict checker.Verdict, reasons []string) {
+func Evaluate(conditions []Condition, rows []Row, runsOfB []Run) (verdict record.Verdict, reasons []string) {
 	for _, r := range runsOfB {
-		if len(conditions) == 0 || r.Verdict == string(checker.Pass) {
+		if len(conditions) == 0 || r.Verdict == string(record.Pass) {
 			continue
 		}
 		reasons = append(reasons, fmt.Sprintf("%s did not pass: %s", r.Name, r.Verdict))
-		if v := checker.Verdict(r.Verdict); v == checker.Violation || v == checker.Unavailable {
-			return checker.Violation, reasons
+		if v := record.Verdict(r.Verdict); v == record.Violation || v == record.Unavailable {
+			return record.Violation, reasons
 		}
 	}
 	for _, c := range conditions {
 		if holds, value, err := c.Holds(rows); err != nil {
 			reasons = append(reasons, err.Error())
 		} else if holds {
-			return checker.Violation, append(reasons, fmt.Sprintf("%s: it is %s", c, value))
+			return record.Violation, append(reasons, fmt.Sprintf("%s: it is %s", c, value))
 		}
 	}
 	if len(reasons) > 0 {
-		return checker.Inconclusive, reasons
+		return record.Inconclusive, reasons
 	}
-	return checker.Pass, nil
+	return record.Pass, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/results/failurerecord"
 	"coup/internal/results/rundir"
 )
@@ -36,7 +37,7 @@ func TestGroupFailuresCountsRunsOfTheSameSystem(t *testing.T) {
 func TestARunFromBeforeTheRecordIsAFirstSighting(t *testing.T) {
 	results := t.TempDir()
 	dir := filepath.Join(results, "runs", "old", "20200102T030405Z")
-	verdict := checker.Report{Verdict: checker.Unavailable, DistinctFailures: []checker.Failure{{Signature: "outage"}}}
+	verdict := checker.Report{Verdict: record.Unavailable, DistinctFailures: []checker.Failure{{Signature: "outage"}}}
 	require.NoError(t, os.MkdirAll(dir, 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "run.json"), []byte(`{"options":{"system":"coup.toml"}}`), 0o644))
 	require.NoError(t, rundir.WriteJSON(filepath.Join(dir, "verdict.json"), verdict))

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/results/rundir"
 )
@@ -73,7 +74,7 @@ func TestTheLastGoodBuildCouldHaveShownTheFailure(t *testing.T) {
 		r := new(Record)
 		pass := func(n int, build string, faults ...string) {
 			test := result(n, build, nil)
-			test.AddRun("", checker.Report{Scope: &checker.Scope{Injected: faults, Operations: registers}})
+			test.AddRun("", checker.Report{Scope: &record.Scope{Injected: faults, Operations: registers}})
 			test.Passed = buildOf(build)
 			r.Observe(test)
 		}
@@ -84,7 +85,7 @@ func TestTheLastGoodBuildCouldHaveShownTheFailure(t *testing.T) {
 		f.Suspects = []checker.Suspect{c.suspect}
 		f.NeedsNoFault = c.needsNoFault
 		failed := result(4, "script third", nil, f)
-		failed.AddRun("", checker.Report{Scope: &checker.Scope{Operations: c.operations}})
+		failed.AddRun("", checker.Report{Scope: &record.Scope{Operations: c.operations}})
 		r.Observe(failed)
 		require.Equal(t, c.want, cmp.Or(r.Entries[0].LastGood, new(Moment)).Commit, c.name)
 	}

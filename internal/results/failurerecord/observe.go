@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge/failure"
 	"coup/internal/spec"
 )
@@ -17,7 +18,7 @@ func (r *Record) Observe(t *Test) { r.observe(t, nil) }
 // Only a violation changes an existing entry, because the test may yet attribute an outage to an overloaded machine.
 func (r *Record) Anticipate(t *Test) (ids []string) {
 	for _, s := range t.Sightings {
-		if s.Failure.Verdict != checker.Violation && r.Find(t.Subject, s.Failure) != nil {
+		if s.Failure.Verdict != record.Violation && r.Find(t.Subject, s.Failure) != nil {
 			continue
 		}
 		if e := r.sight(t, s, nil); e.First.At.Equal(t.At) {

@@ -19,7 +19,7 @@ import (
 
 var (
 	store = Subject{System: System{Name: "store"}}
-	crash = checker.Failure{Signature: "crash: the index has a gap", Cause: "kill", Verdict: checker.Violation}
+	crash = checker.Failure{Signature: "crash: the index has a gap", Cause: "kill", Verdict: record.Violation}
 	entry = checker.KnownFailure{Signature: crash.Signature, Causes: []string{"kill"}, Link: "issue 1"}
 )
 
@@ -157,8 +157,8 @@ func TestAnUnlistedCauseIsNotKnown(t *testing.T) {
 
 func TestAFailedRunDoesNotChangeTheOrderOfFaults(t *testing.T) {
 	r, failed, passed := new(Record), result(1, "old", nil, crash), result(2, "old", nil)
-	failed.Injected, failed.Skipped = []string{"kill"}, []checker.SkippedFault{{Fault: "split"}, {Fault: "pause"}}
-	passed.Injected, passed.Skipped = []string{"split"}, []checker.SkippedFault{{Fault: "kill"}}
+	failed.Injected, failed.Skipped = []string{"kill"}, []record.SkippedFault{{Fault: "split"}, {Fault: "pause"}}
+	passed.Injected, passed.Skipped = []string{"split"}, []record.SkippedFault{{Fault: "kill"}}
 	failed.UntestedClasses, passed.UntestedClasses = []string{"disk", "network"}, []string{"disk", "process"}
 	for _, test := range []*Test{failed, passed, passed} {
 		r.Observe(test)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/outcome"
@@ -58,11 +59,11 @@ type Test struct {
 	Known    []checker.KnownFailure `json:"known_failures,omitempty"`
 	Expected string                 `json:"expected,omitempty"`
 
-	Passed    Build                  `json:"passed,omitzero"` // the build, if a run passed on it
-	Sightings []Sighting             `json:"sightings,omitempty"`
-	Injected  []string               `json:"injected,omitempty"`
-	Attempted []string               `json:"attempted,omitempty"`
-	Skipped   []checker.SkippedFault `json:"skipped,omitempty"`
+	Passed    Build                 `json:"passed,omitzero"` // the build, if a run passed on it
+	Sightings []Sighting            `json:"sightings,omitempty"`
+	Injected  []string              `json:"injected,omitempty"`
+	Attempted []string              `json:"attempted,omitempty"`
+	Skipped   []record.SkippedFault `json:"skipped,omitempty"`
 	// Operations lists the operation types that had their effect.
 	Operations []history.F `json:"operations,omitempty"`
 	// UntestedClasses is nil if the test has no scope.
@@ -89,10 +90,10 @@ func NewTest(s Subject, round time.Time, dir string) *Test {
 
 // AddRun adds the verdict of the run, search or soak in dir.
 func (t *Test) AddRun(dir string, verdict checker.Report) {
-	if verdict.Verdict == checker.Pass || len(verdict.DistinctFailures) > 0 {
+	if verdict.Verdict == record.Pass || len(verdict.DistinctFailures) > 0 {
 		t.Runs++
 	}
-	if verdict.Verdict == checker.Pass {
+	if verdict.Verdict == record.Pass {
 		t.Passed = cmp.Or(t.Identify(dir), t.Passed)
 	}
 	for _, f := range verdict.DistinctFailures {
@@ -128,20 +129,20 @@ func (t *Test) AddSweep(sweep outcome.Outcome) {
 
 // A Seed is a run of a sweep in the simulator that did not pass. It has no directory.
 type Seed struct {
-	Verdict     checker.Verdict
+	Verdict     record.Verdict
 	Check, Text string
 	Command     []string // coup's arguments for only this seed
 }
 
 // AddSimulation adds a sweep in the simulator, which counts as one run.
-func (t *Test) AddSimulation(verdict checker.Verdict, seeds []Seed) {
+func (t *Test) AddSimulation(verdict record.Verdict, seeds []Seed) {
 	for _, s := range seeds {
 		f := checker.Failure{Title: s.Text, Signature: "simulator: " + s.Check, Verdict: s.Verdict, Known: t.Expected}
-		if failure.IsSymptom(checker.Reason{Verdict: s.Verdict}) && t.index(f) < 0 {
+		if failure.IsSymptom(record.Reason{Verdict: s.Verdict}) && t.index(f) < 0 {
 			t.add(Sighting{Failure: f, Build: t.SimulatorBuild(), Command: s.Command})
 		}
 	}
-	if verdict == checker.Pass || len(t.Sightings) > 0 {
+	if verdict == record.Pass || len(t.Sightings) > 0 {
 		t.Runs++
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -19,7 +20,7 @@ func TestAnExportedKeyIsNeverAbsent(t *testing.T) {
 			history.Event{Index: int64(len(events)), Time: at, Type: history.Invoke, F: f, Value: asked},
 			history.Event{Index: int64(len(events) + 1), Time: at + 1, Type: history.OK, F: f, Value: answered})
 	}
-	check := func() checker.Verdict {
+	check := func() record.Verdict {
 		exported := WithoutAbsence(events)
 		for i, e := range exported {
 			require.EqualValues(t, i, e.Index)
@@ -36,7 +37,7 @@ func TestAnExportedKeyIsNeverAbsent(t *testing.T) {
 	created := history.ChangeOf(nil, history.Int(7))
 	do(history.CAS, created, created)
 	do(history.Read, nil, history.Int(7))
-	require.Equal(t, checker.Pass, check())
+	require.Equal(t, record.Pass, check())
 	do(history.Read, nil, nil)
-	require.Equal(t, checker.Violation, check(), "the key was lost")
+	require.Equal(t, record.Violation, check(), "the key was lost")
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
 	"coup/internal/nemesis/faultname"
@@ -54,10 +55,10 @@ type Failure struct {
 
 // Coverage lists the fault types that a system has had in any test, and those that it has never had.
 type Coverage struct {
-	System   string                 `json:"system"`
-	Injected []string               `json:"injected"`
-	Untested []checker.SkippedFault `json:"untested"`
-	Classes  []string               `json:"untested_classes,omitempty"`
+	System   string                `json:"system"`
+	Injected []string              `json:"injected"`
+	Untested []record.SkippedFault `json:"untested"`
+	Classes  []string              `json:"untested_classes,omitempty"`
 }
 
 // A View selects a part of a record. The zero View has everything, for a page in the results directory.
@@ -80,7 +81,7 @@ func Of(r *failurerecord.Record, v View) *Overview {
 		c := Coverage{System: nameOf(r, h.System), Injected: slices.Sorted(maps.Keys(h.Injected)),
 			Classes: h.UntestedClasses}
 		for _, fault := range slices.Sorted(maps.Keys(h.Untested)) {
-			c.Untested = append(c.Untested, checker.SkippedFault{Fault: fault, Reason: h.Untested[fault]})
+			c.Untested = append(c.Untested, record.SkippedFault{Fault: fault, Reason: h.Untested[fault]})
 		}
 		if selected(h.System) && len(c.Injected)+len(c.Untested)+len(c.Classes) > 0 {
 			o.Coverage = append(o.Coverage, c)
@@ -217,7 +218,7 @@ func (o *Overview) Counts() string {
 
 // Leading returns the most urgent failure that showed in the round and has a verdict, and its system. The failure is
 // nil if there is none. o may be nil.
-func (o *Overview) Leading(verdict checker.Verdict) (*answers.Failure, failurerecord.System) {
+func (o *Overview) Leading(verdict record.Verdict) (*answers.Failure, failurerecord.System) {
 	if o == nil {
 		return nil, failurerecord.System{}
 	}

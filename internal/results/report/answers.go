@@ -37,7 +37,7 @@ func SoakAnswers(dir string, r checker.Report, growth []ScopeLine) answers.Answe
 var remarkLabels = []string{"guarantee", "staleness", "loss", "unconfirmed", "note"}
 
 // WithRemarks adds the lines of a scope that qualify a verdict. They matter little beside a failure.
-func WithRemarks(a answers.Answers, s *checker.Scope) answers.Answers {
+func WithRemarks(a answers.Answers, s *record.Scope) answers.Answers {
 	for _, line := range ScopeLines(s, true) {
 		switch {
 		case a.Failure != nil:
@@ -51,7 +51,7 @@ func WithRemarks(a answers.Answers, s *checker.Scope) answers.Answers {
 }
 
 // Inventory returns the lines of a scope that the answers lack.
-func Inventory(a answers.Answers, s *checker.Scope, brief bool) []ScopeLine {
+func Inventory(a answers.Answers, s *record.Scope, brief bool) []ScopeLine {
 	return slices.DeleteFunc(ScopeLines(s, brief), func(line ScopeLine) bool {
 		return line.Label == "checked" || line.Label == answers.NotTested ||
 			slices.ContainsFunc(a.Lines, func(shown answers.Line) bool { return shown.Text == line.Text })
@@ -71,7 +71,7 @@ var inURL = strings.NewReplacer(":", "%3A", "&", "%26", "$", "%24")
 
 // answers writes the answers as a list. A headline precedes it, unless the verdict says the same.
 func (m *markdown) answers(a answers.Answers) {
-	if a.Verdict != checker.Pass && a.Headline != "" {
+	if a.Verdict != record.Pass && a.Headline != "" {
 		m.paragraph("**" + InMarkdown(a.Headline) + "**")
 	}
 	for _, line := range a.Lines {

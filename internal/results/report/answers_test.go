@@ -12,7 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/progress"
 	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/internal/judge"
 	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
@@ -26,17 +28,17 @@ func readReport(t *testing.T, dir, name string) string {
 
 // passOf returns the verdict of a run that has n of everything that can make a summary long.
 func passOf(n int) checker.Report {
-	r := checker.Report{Verdict: checker.Pass, Stats: checker.Stats{Invoked: 900, OK: 900}, Scope: &checker.Scope{
+	r := checker.Report{Verdict: record.Pass, Stats: stats.Stats{Invoked: 900, OK: 900}, Scope: &record.Scope{
 		Keys: 9, PorcupineKeys: 9, LinearizableOps: 900, UntestedClasses: []string{"clock"},
 		Disruptions: &record.Disruptions{LeaderKills: 2}}}
 	record.Warn(r.Scope, "Killed containers kept their unsynced writes.")
 	for i := range n {
 		r.Scope.Injected = append(r.Scope.Injected, fmt.Sprint("fault-", i))
-		r.Scope.Skipped = append(r.Scope.Skipped, checker.SkippedFault{Fault: fmt.Sprint("other-", i), Reason: fmt.Sprint("no ", i)})
+		r.Scope.Skipped = append(r.Scope.Skipped, record.SkippedFault{Fault: fmt.Sprint("other-", i), Reason: fmt.Sprint("no ", i)})
 		r.Scope.Note(fmt.Sprintf("This is note %d.", i))
-		r.Checkers = append(r.Checkers, checker.Result{Name: fmt.Sprint("check-", i), Verdict: checker.Pass})
+		r.Checkers = append(r.Checkers, checker.Result{Name: fmt.Sprint("check-", i), Verdict: record.Pass})
 		r.Failovers = append(r.Failovers, checker.Failover{At: time.Duration(i) * time.Second})
-		r.Coverage.Rows = append(r.Coverage.Rows, checker.CoverageRow{Fault: fmt.Sprint("fault-", i)})
+		r.Coverage.Rows = append(r.Coverage.Rows, progress.CoverageRow{Fault: fmt.Sprint("fault-", i)})
 	}
 	return r
 }
@@ -54,7 +56,7 @@ func TestAPassingSummaryIsShortAndSaysNothingTwice(t *testing.T) {
 		require.LessOrEqual(t, strings.Count(text, "This is note 0."), 1, text)
 		require.Equal(t, strings.Count(text, "<details>"), strings.Count(text, "</details>"))
 
-		series := Series{Verdict: checker.Pass, Answers: Answers(dir, r), Scope: r.Scope, Repeat: "coup batch",
+		series := Series{Verdict: record.Pass, Answers: Answers(dir, r), Scope: r.Scope, Repeat: "coup batch",
 			Notes: slices.Repeat([]string{"A note."}, n), TopMarkdown: strings.Repeat("known\n", n)}
 		require.NoError(t, series.Write(dir))
 		shown, _, folded := strings.Cut(readReport(t, dir, fileSummary), "<details>")
@@ -64,10 +66,10 @@ func TestAPassingSummaryIsShortAndSaysNothingTwice(t *testing.T) {
 }
 
 func TestAFaultWithoutTimeIsNoSkippedTest(t *testing.T) {
-	r := checker.Report{Verdict: checker.Pass,
-		Faults: []checker.FaultCount{{Fault: "split", Planned: 1, Installed: 1, Verdict: checker.Pass},
-			{Fault: "bridge", Verdict: checker.Pass}, {Fault: "grow", Skipped: 1, Verdict: checker.Pass}},
-		Scope: &checker.Scope{Skipped: []checker.SkippedFault{{Fault: "bridge", Reason: "not reached in the time available"},
+	r := checker.Report{Verdict: record.Pass,
+		Faults: []checker.FaultCount{{Fault: "split", Planned: 1, Installed: 1, Verdict: record.Pass},
+			{Fault: "bridge", Verdict: record.Pass}, {Fault: "grow", Skipped: 1, Verdict: record.Pass}},
+		Scope: &record.Scope{Skipped: []record.SkippedFault{{Fault: "bridge", Reason: "not reached in the time available"},
 			{Fault: "delay", Reason: "needs sch_netem"}}}}
 	var junit strings.Builder
 	require.NoError(t, writeJUnit(&junit, rundir.Info{}, r))
@@ -82,8 +84,8 @@ func TestUsersTextStaysTextInTheAnswers(t *testing.T) {
 		Porcupine: answers.Visualization{Key: hostile, Path: "linearizability/a%2F) <i>.html"},
 		Failure:   checker.Failure{Title: hostile, Hint: hostile, Suspects: []checker.Suspect{{Text: hostile}}}}
 	dir := t.TempDir()
-	a := answers.Test{Report: checker.Report{Verdict: checker.Violation}, Failure: f}.Answers()
-	require.NoError(t, Series{Verdict: checker.Violation, Answers: a}.Write(dir))
+	a := answers.Test{Report: checker.Report{Verdict: record.Violation}, Failure: f}.Answers()
+	require.NoError(t, Series{Verdict: record.Violation, Answers: a}.Write(dir))
 	page, summary := readReport(t, dir, fileReport), readReport(t, dir, fileSummary)
 	require.NotRegexp(t, `<script>|<i>|\x1b|href="javascript:|</details>`, page)
 	require.Contains(t, page, `href="linearizability/a%252F%29%20%3Ci%3E.html"`)

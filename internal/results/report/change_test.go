@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge"
 	"coup/internal/results/rundir"
 	"coup/internal/testing/compat"
@@ -403,7 +404,7 @@ func TestNoChangeOfEvidenceLeavesAPass(t *testing.T) {
 		check := func(t *testing.T, f directory) checker.Report {
 			report, err := verdictOf(t.Context(), f.dir)
 			if err != nil {
-				return checker.Report{Verdict: checker.Harness, Reasons: []checker.Reason{{Text: fmt.Sprint(err)}}}
+				return checker.Report{Verdict: record.Harness, Reasons: []record.Reason{{Text: fmt.Sprint(err)}}}
 			}
 			return report
 		}
@@ -423,7 +424,7 @@ func TestNoChangeOfEvidenceLeavesAPass(t *testing.T) {
 					inInfo(without("seals"))(t, f)
 				}
 				report := check(t, f)
-				require.NotEqual(t, checker.Pass, report.Verdict)
+				require.NotEqual(t, record.Pass, report.Verdict)
 				require.NotEmpty(t, report.Reasons[0].Text)
 			})
 		}
@@ -436,7 +437,7 @@ func TestNoChangeOfEvidenceLeavesAPass(t *testing.T) {
 				}
 				c.do(t, f)
 				report := check(t, f)
-				require.Equal(t, checker.Pass, report.Verdict, "%v", report.Reasons)
+				require.Equal(t, record.Pass, report.Verdict, "%v", report.Reasons)
 			})
 		}
 	}

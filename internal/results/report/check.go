@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/checker/growth"
 	"coup/internal/format"
 	"coup/internal/judge"
@@ -40,7 +41,7 @@ func Check(ctx context.Context, dir string) (checker.Report, error) {
 
 // Supplement applies judge.Supplemented to the record and the reports of a run, in place of an earlier supplement. own
 // is its report without one. Each doubt must name its origin in In. The result is valid in spite of an error.
-func Supplement(dir string, own checker.Report, added *checker.Scope, doubts []checker.Reason) (checker.Report, error) {
+func Supplement(dir string, own checker.Report, added *record.Scope, doubts []record.Reason) (checker.Report, error) {
 	result := judge.Result{Dir: dir, Report: judge.Supplemented(own, added, doubts)}
 	_, err := rundir.Amend(dir, func(info *rundir.Info) { info.Supplement(added, doubts) })
 	if err == nil {
@@ -65,7 +66,7 @@ func Render(r judge.Result) error {
 func WriteSeries(dir string, info rundir.Info, report checker.Report, course *Course, parts [][]string) error {
 	draw := func(readable checker.Report) template.HTML { return drawCourse(course, readable, info.Timeline.End) }
 	// The evidence stays with the individual runs.
-	return errors.Join(rundir.WriteVerdict(dir, report), write(dir, info, checker.Evidence{}, report, draw,
+	return errors.Join(rundir.WriteVerdict(dir, report), write(dir, info, record.Evidence{}, report, draw,
 		SoakAnswers(dir, report, GrowthLines(course.Growth)), series{parts, course.Growth}))
 }
 
@@ -76,7 +77,7 @@ type series struct {
 }
 
 // write writes all report files. draw renders the timeline from the display form of the report.
-func write(dir string, info rundir.Info, seen checker.Evidence, report checker.Report,
+func write(dir string, info rundir.Info, seen record.Evidence, report checker.Report,
 	draw func(checker.Report) template.HTML,
 	a answers.Answers, s series) error {
 	info = info.Redacted()

@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"strings"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 )
 
 // checkedOf says how much was found linearizable, and through how many changes of the cluster.
-func checkedOf(s *checker.Scope) []string {
+func checkedOf(s *record.Scope) []string {
 	var parts, changes []string
 	if s.Keys > 0 {
 		keys := fmt.Sprintf("%s, %s with Porcupine", format.Of(s.Keys, "key"), format.Count(s.PorcupineKeys))

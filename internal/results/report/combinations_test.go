@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/judge"
@@ -14,13 +13,13 @@ import (
 	"coup/nemesis"
 )
 
-func combinedScope(requested string, observed ...nemesis.Condition) *checker.Scope {
+func combinedScope(requested string, observed ...nemesis.Condition) *record.Scope {
 	c := &nemesis.Combination{Requested: requested}
 	for _, condition := range observed {
 		c.Observed = append(c.Observed, nemesis.ObservedCondition{Condition: condition})
 	}
 	planned := &record.Combinations{Conditions: []string{"lagging", "restarted", "maintenance"}}
-	r := rundir.Record{Info: rundir.Info{Scope: checker.Scope{Combinations: planned}},
+	r := rundir.Record{Info: rundir.Info{Scope: record.Scope{Combinations: planned}},
 		Faults: []nemesis.Event{{}, {Outcome: nemesis.Outcome{Combination: c}}}}
 	result := judge.Verdict(context.Background(), r, judge.Options{Quick: true})
 	return &result.Evidence.Scope

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/checker/growth"
@@ -66,7 +65,7 @@ func LoadCourse(dir string) (c Course) {
 }
 
 // Add adds a run. at is the time on the Course's axis at which the run's clock was zero.
-func (c *Course) Add(run checker.Evidence, at time.Duration) {
+func (c *Course) Add(run record.Evidence, at time.Duration) {
 	for _, op := range run.Ops {
 		if final := run.Timeline.Final; final > 0 && op.Invoke >= final {
 			continue // final reads are not rate limited, and would dwarf the rest
@@ -87,11 +86,11 @@ func (c *Course) Add(run checker.Evidence, at time.Duration) {
 	}
 	end := run.Timeline.End
 	for _, f := range run.Faults {
-		if f.Attempt == checker.Installed {
+		if f.Attempt == record.Installed {
 			c.hold(faultname.Printed(f.Name), at+f.From, at+min(f.To, end), active)
 		}
 	}
-	for _, node := range checker.Standings(run.Observations) {
+	for _, node := range record.LeaderSpans(run.Observations) {
 		from, to := at+node.From, at+min(node.To, end)
 		switch {
 		case node.Silent && exitedAsPlanned(run, node):
@@ -105,7 +104,7 @@ func (c *Course) Add(run checker.Evidence, at time.Duration) {
 }
 
 // exitedAsPlanned reports whether a planned exit began a node's silence. Either may have been noticed first.
-func exitedAsPlanned(run checker.Evidence, silence record.LeaderSpan) bool {
+func exitedAsPlanned(run record.Evidence, silence record.LeaderSpan) bool {
 	return slices.ContainsFunc(run.Incidents, func(i record.Incident) bool {
 		return i.Exit != nil && i.Exit.Planned && i.Node == silence.Node && (i.At-silence.From).Abs() < time.Second
 	})

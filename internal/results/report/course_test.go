@@ -9,26 +9,27 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
 )
 
 // window returns one minute of a soak, with one operation per second, a fault, and two leaders.
-func window() checker.Evidence {
-	e := checker.Evidence{Timeline: checker.Timeline{Load: 0, Quiet: 50 * time.Second, Final: 55 * time.Second,
+func window() record.Evidence {
+	e := record.Evidence{Timeline: record.Timeline{Load: 0, Quiet: 50 * time.Second, Final: 55 * time.Second,
 		End: time.Minute}}
 	for i := range 60 {
 		at := time.Duration(i) * time.Second
 		e.Ops = append(e.Ops, history.Op{Invoke: at, Return: at + ms(10), Outcome: history.OK})
 	}
 	e.Ops = append(e.Ops, history.Op{Invoke: 30 * time.Second, Return: history.Never, Outcome: history.Info})
-	e.Faults = []checker.Fault{
-		{Name: "split", Attempt: checker.Installed, From: 10 * time.Second, To: 25 * time.Second},
-		{Name: "split", Attempt: checker.Skipped, To: checker.Never},
-		{Name: "kill-all", Attempt: checker.Installed, From: 50 * time.Second, To: checker.Never},
+	e.Faults = []record.Fault{
+		{Name: "split", Attempt: record.Installed, From: 10 * time.Second, To: 25 * time.Second},
+		{Name: "split", Attempt: record.Skipped, To: record.Never},
+		{Name: "kill-all", Attempt: record.Installed, From: 50 * time.Second, To: record.Never},
 	}
-	e.Observations = []checker.Observation{
+	e.Observations = []record.Observation{
 		{Node: "n10", Time: 0, Role: "leader", Term: 1}, {Node: "n2", Time: 0, Role: "follower"},
 		{Node: "n10", Time: 20 * time.Second, Error: "dead"}, {Node: "n2", Time: 30 * time.Second, Role: "leader", Term: 2},
 	}
@@ -74,9 +75,9 @@ func TestACourseAddsUpAndStaysSmall(t *testing.T) {
 
 		var page bytes.Buffer
 		end := each(60)
-		about := rundir.Info{Timeline: checker.Timeline{End: end}}
-		broken := checker.Report{Reasons: []checker.Reason{{Verdict: checker.Violation, Text: "k1 is not.", At: end / 2}}}
-		require.NoError(t, writeReport(&page, t.TempDir(), about, checker.Evidence{}, broken, drawCourse(&c, broken, end),
+		about := rundir.Info{Timeline: record.Timeline{End: end}}
+		broken := checker.Report{Reasons: []record.Reason{{Verdict: record.Violation, Text: "k1 is not.", At: end / 2}}}
+		require.NoError(t, writeReport(&page, t.TempDir(), about, record.Evidence{}, broken, drawCourse(&c, broken, end),
 			[][]string{{"window"}}, answers.Answers{}))
 		require.Less(t, page.Len(), 1<<20)
 		for _, want := range []string{"kill-all was active for", "n2 was the leader for", "n10 was unresponsive for",

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/format"
 	"coup/internal/judge/actions"
@@ -18,9 +18,9 @@ import (
 )
 
 // EventLines returns log lines for the actions and exits between two times, and for the operations if that is set.
-func EventLines(evidence checker.Evidence, from, to time.Duration, operations bool) (lines []rundir.Line) {
+func EventLines(evidence record.Evidence, from, to time.Duration, operations bool) (lines []rundir.Line) {
 	add := func(at time.Duration, who, text string) {
-		if at >= from && at <= to && at != checker.Never && at != history.Never {
+		if at >= from && at <= to && at != record.Never && at != history.Never {
 			lines = append(lines, rundir.Line{At: at, Node: who, Text: failure.SpellOutPoints(text)})
 		}
 	}
@@ -80,10 +80,10 @@ func operationValue(op history.Op) string {
 }
 
 // actionTable lists the actions of a run, and the faults that were skipped. It returns nil if there are none.
-func actionTable(evidence checker.Evidence) [][]string {
+func actionTable(evidence record.Evidence) [][]string {
 	all := actions.Of(evidence)
 	for _, f := range evidence.Faults {
-		if f.Attempt == checker.Skipped {
+		if f.Attempt == record.Skipped {
 			all = append(all, actions.Action{Name: faultname.Printed(f.Name), Begun: f.Begun, Detail: "skipped: " + f.Reason})
 		}
 	}
@@ -104,7 +104,7 @@ func ending(a actions.Action) string {
 	switch {
 	case a.Cleared == 0:
 		return ""
-	case a.Cleared == checker.Never:
+	case a.Cleared == record.Never:
 		return "not healed"
 	case a.Request:
 		return "returned at " + precise(a.Cleared)

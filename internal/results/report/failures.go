@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/judge/actions"
 	"coup/internal/judge/failure"
@@ -157,8 +158,8 @@ const maxLeadUp = 6
 
 // leadUp describes the last actions that began before a failure, and the earlier faults that were still active.
 func leadUp(f checker.Failure, done []actions.Action) (lines []string) {
-	if f.At == 0 && f.Verdict == checker.Unavailable && len(f.Suspects) > 0 && !f.Suspects[0].FirstStart {
-		f.At = checker.Never // it was seen after the last fault
+	if f.At == 0 && f.Verdict == record.Unavailable && len(f.Suspects) > 0 && !f.Suspects[0].FirstStart {
+		f.At = record.Never // it was seen after the last fault
 	}
 	for _, a := range slices.Backward(done) {
 		active := !a.Request && a.Cleared >= f.At && len(lines) < 2*maxLeadUp

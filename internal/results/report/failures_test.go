@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/judge/actions"
 	"coup/internal/results/rundir"
@@ -18,10 +19,10 @@ import (
 )
 
 func TestReportsShowAFailureWithItsSuspect(t *testing.T) {
-	crash := checker.Reason{Verdict: checker.Violation, Checker: checker.NameProcesses, At: 7 * time.Second,
+	crash := record.Reason{Verdict: record.Violation, Checker: checker.NameProcesses, At: 7 * time.Second,
 		Text: "n1 exited unexpectedly (exit status 2): panic: <b>boom</b>."}
 	info := rundir.Info{Name: "run", Check: rundir.CheckOptions{Members: []string{"n1"}},
-		Findings: []checker.Reason{crash},
+		Findings: []record.Reason{crash},
 		KeptData: []rundir.KeptData{{Finding: "another wording", At: crash.At, Path: "nodes/n1/data-before-start"}},
 		Known:    []checker.KnownFailure{{Signature: "crash: panic: <b>boom</b>", Link: "https://example.org/1"}}}
 	run, err := rundir.Create(t.TempDir(), info)
@@ -39,7 +40,7 @@ func TestReportsShowAFailureWithItsSuspect(t *testing.T) {
 	require.NoError(t, err)
 	checked, err := Check(t.Context(), run.Dir())
 	require.NoError(t, err)
-	require.Equal(t, checker.Violation, checked.Verdict, "a known failure keeps the verdict of a plain run")
+	require.Equal(t, record.Violation, checked.Verdict, "a known failure keeps the verdict of a plain run")
 	f := checked.DistinctFailures[0]
 	require.Equal(t, "https://example.org/1", f.Known)
 	require.Equal(t, []string{"nodes/n1/data-before-start"}, f.Data)
@@ -62,9 +63,9 @@ func TestReportsShowAFailureWithItsSuspect(t *testing.T) {
 }
 
 func TestReportsShowAHintAndNoSuspectBeforeAnyFault(t *testing.T) {
-	stale := checker.Reason{Verdict: checker.Violation, Checker: checker.NameLinearizability, At: time.Second,
+	stale := record.Reason{Verdict: record.Violation, Checker: checker.NameLinearizability, At: time.Second,
 		Text: "k1 is not linearizable.", Hint: "Check the client."}
-	info := rundir.Info{Name: "run", Findings: []checker.Reason{stale}}
+	info := rundir.Info{Name: "run", Findings: []record.Reason{stale}}
 	run, err := rundir.Create(t.TempDir(), info)
 	require.NoError(t, err)
 	require.NoError(t, run.Close())
@@ -90,6 +91,6 @@ func TestRequestsDoNotCrowdOutAnActiveFault(t *testing.T) {
 }
 
 func TestAnOutageThatOutlastedTheFaultsListsTheLastActions(t *testing.T) {
-	outage := checker.Failure{Verdict: checker.Unavailable, Suspects: []checker.Suspect{{Fault: "split"}}}
+	outage := checker.Failure{Verdict: record.Unavailable, Suspects: []checker.Suspect{{Fault: "split"}}}
 	require.Len(t, leadUp(outage, []actions.Action{{Name: "split", Begun: 1, Cleared: 2}}), 1)
 }

@@ -26,7 +26,7 @@ func writeLongSoak(t *testing.T, dir string) {
 	for n := range int(whole / time.Minute) {
 		at, run := time.Duration(n)*time.Minute, window()
 		run.Faults[0].Name = fmt.Sprint("fault-", n%30)
-		run.Observations = append(run.Observations, checker.Observation{Node: fmt.Sprint("n", 11+n), Time: 59 * time.Second,
+		run.Observations = append(run.Observations, record.Observation{Node: fmt.Sprint("n", 11+n), Time: 59 * time.Second,
 			Error: "refused"})
 		run.Incidents = []record.Incident{{Node: "n2", At: 30 * time.Second, Exit: &record.Exit{Planned: true}}}
 		course.Add(run, at)
@@ -39,10 +39,10 @@ func writeLongSoak(t *testing.T, dir string) {
 		}
 	}
 	course.Growth = monitor.Log()
-	checked := checker.Report{Verdict: checker.Pass, Scope: &checker.Scope{Keys: 9, LinearizableOps: 90},
-		Checkers: []checker.Result{{Name: checker.NameLinearizability, Verdict: checker.Pass}},
-		Recovery: []checker.Recovery{{Fault: stats.LeaderExit, Count: 4320, Median: time.Second / 2, Longest: time.Second}}}
-	info := rundir.Info{Name: "soak", Timeline: checker.Timeline{End: whole}}
+	checked := checker.Report{Verdict: record.Pass, Scope: &record.Scope{Keys: 9, LinearizableOps: 90},
+		Checkers: []checker.Result{{Name: checker.NameLinearizability, Verdict: record.Pass}},
+		Recovery: []stats.Recovery{{Fault: stats.LeaderExit, Count: 4320, Median: time.Second / 2, Longest: time.Second}}}
+	info := rundir.Info{Name: "soak", Timeline: record.Timeline{End: whole}}
 	require.NoError(t, WriteSeries(dir, info, checked, &course, parts))
 }
 
@@ -65,10 +65,10 @@ func TestThePageOfASoakAnswersFirst(t *testing.T) {
 }
 
 func TestAPlannedExitDoesNotLookLikeAnError(t *testing.T) {
-	run := checker.Evidence{Timeline: checker.Timeline{End: 9 * time.Second},
+	run := record.Evidence{Timeline: record.Timeline{End: 9 * time.Second},
 		Incidents: []record.Incident{{Node: "n1", At: time.Second, Exit: &record.Exit{Planned: true}},
 			{Node: "n2", At: time.Second, Exit: &record.Exit{Status: "exit status 2"}}},
-		Observations: []checker.Observation{{Node: "n1", Time: time.Second, Error: "refused"},
+		Observations: []record.Observation{{Node: "n1", Time: time.Second, Error: "refused"},
 			{Node: "n2", Time: time.Second, Error: "refused"}}}
 	down := downtimes(run, nil)
 	require.Equal(t, []string{"down", "exited"}, []string{down[0].Class, down[1].Class})

@@ -15,7 +15,7 @@ import (
 
 // Catches a run that loses its incidents unnoticed, and an earlier run that no longer opens because it has none.
 func TestIncidentsAreRequiredFromVersion2(t *testing.T) {
-	stored := []checker.Reason{{Verdict: checker.Violation, Checker: checker.NameProcesses, Text: "n1 crashed."}}
+	stored := []record.Reason{{Verdict: record.Violation, Checker: checker.NameProcesses, Text: "n1 crashed."}}
 	run, err := rundir.Create(t.TempDir(), rundir.Info{Name: "test", Findings: stored})
 	require.NoError(t, err)
 	require.NoError(t, run.Close())

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/format"
 )
@@ -88,7 +89,7 @@ func pack(all any) string {
 }
 
 // around returns the operations near the times of the findings.
-func around(ops []history.Op, reasons []checker.Reason) (some []history.Op) {
+func around(ops []history.Op, reasons []record.Reason) (some []history.Op) {
 	for _, op := range ops {
 		for _, r := range reasons {
 			if r.At > 0 && (op.Invoke-r.At).Abs() <= besideMoment && len(some) < mostIntervals {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/internal/format"
 	"coup/internal/results/rundir"
 )
@@ -88,21 +90,21 @@ func writeJUnit(w io.Writer, info rundir.Info, report checker.Report, growth ...
 	}
 	for _, fault := range report.Faults {
 		message := fmt.Sprintf("%d of %d injected, %d healed", fault.Installed, attempts(fault), fault.Healed)
-		if fault.Planned == 0 && fault.Installed == 0 && fault.Verdict == checker.Pass {
+		if fault.Planned == 0 && fault.Installed == 0 && fault.Verdict == record.Pass {
 			if attempts(fault) > 0 { // otherwise the run had no time for it, which only the scope says
 				suite.skip("fault", fault.Fault, "optional, and not injected")
 			}
 			continue
 		}
 		suite.add("fault", fault.Fault, fault.Verdict, message, fault.Reasons)
-		if i := slices.IndexFunc(report.Recovery, func(r checker.Recovery) bool { return r.Fault == fault.Fault }); i >= 0 {
+		if i := slices.IndexFunc(report.Recovery, func(r stats.Recovery) bool { return r.Fault == fault.Fault }); i >= 0 {
 			took := report.Recovery[i]
 			suite.Cases[len(suite.Cases)-1].Out = fmt.Sprintf("recovery: %s; from healing: %s", seenAfter(took.Median),
 				seenAfter(took.Healed))
 		}
 	}
 	if len(growth) > 0 { // a trend above its limit is among the reasons
-		suite.add("soak", "trends", checker.Pass, "", nil)
+		suite.add("soak", "trends", record.Pass, "", nil)
 		for _, line := range format.Texts(growth, format.Readable) {
 			suite.Cases[len(suite.Cases)-1].Out += line.Label + ": " + line.Text + "\n"
 		}
@@ -143,12 +145,12 @@ func (s *junitSuite) write(w io.Writer) error {
 	return err
 }
 
-func (s *junitSuite) add(class, name string, verdict checker.Verdict, message string, texts []string) {
+func (s *junitSuite) add(class, name string, verdict record.Verdict, message string, texts []string) {
 	c := junitCase{Class: s.Name + "." + class, Name: name}
 	problem := &junitMessage{Type: string(verdict), Message: message, Text: strings.Join(texts, "\n")}
 	switch verdict {
-	case checker.Pass:
-	case checker.Violation, checker.Unavailable:
+	case record.Pass:
+	case record.Violation, record.Unavailable:
 		c.Failure = problem
 		s.Failures++
 	default:

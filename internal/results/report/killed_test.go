@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/results/rundir"
 	"coup/internal/testing/compat"
 )
@@ -39,7 +39,7 @@ func TestAKilledRunIsInconclusive(t *testing.T) {
 	info, events, err := rundir.LoadFaults(original)
 	require.NoError(t, err)
 	require.NotEmpty(t, events)
-	info.Ended, info.Lines, info.Seals, info.Timeline = nil, nil, nil, checker.Timeline{Load: info.Timeline.Load}
+	info.Ended, info.Lines, info.Seals, info.Timeline = nil, nil, nil, record.Timeline{Load: info.Timeline.Load}
 	for _, e := range events {
 		t.Run(fmt.Sprintf("%s of %s", e.Phase, e.Fault), func(t *testing.T) {
 			t.Parallel()
@@ -54,7 +54,7 @@ func TestAKilledRunIsInconclusive(t *testing.T) {
 			require.NoError(t, os.WriteFile(filepath.Join(dir, rundir.FileInfo), text, 0o644))
 			report, err := Check(t.Context(), dir)
 			require.NoError(t, err)
-			require.Equal(t, checker.Inconclusive, report.Verdict, report.Reasons)
+			require.Equal(t, record.Inconclusive, report.Verdict, report.Reasons)
 			require.Len(t, report.Reasons, 1)
 		})
 	}

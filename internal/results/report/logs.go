@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/results/rundir"
@@ -50,7 +49,7 @@ func (s *logSample) trim(budget int) {
 // sampleLogs returns the log lines for a page, and sentences on what they lack. Each node gets the same share, so that
 // a flood from one does not displace the others. moments must not be empty.
 func sampleLogs(dir string, info rundir.Info, moments []time.Duration) (lines []rundir.Line, omissions []string) {
-	within := record.Span{From: min(0, info.Started.Sub(info.LogClock())), To: checker.Never}
+	within := record.Span{From: min(0, info.Started.Sub(info.LogClock())), To: record.Never}
 	if rundir.LogsDir(dir) != dir && info.Timeline.End > 0 { // later lines belong to the next window of a soak
 		within.To = info.Timeline.End + time.Second
 	}
@@ -62,10 +61,10 @@ func sampleLogs(dir string, info rundir.Info, moments []time.Duration) (lines []
 		}
 		total++
 		if samples[l.Node] == nil {
-			samples[l.Node] = &logSample{beyond: checker.Never}
+			samples[l.Node] = &logSample{beyond: record.Never}
 		}
 		s := samples[l.Node]
-		distance := checker.Never
+		distance := record.Never
 		for _, at := range moments {
 			distance = min(distance, (l.At - at).Abs())
 		}
@@ -89,7 +88,7 @@ func sampleLogs(dir string, info rundir.Info, moments []time.Duration) (lines []
 		for _, l := range s.lines {
 			lines = append(lines, l.Line)
 		}
-		if s.beyond != checker.Never {
+		if s.beyond != record.Never {
 			omissions = append(omissions, fmt.Sprintf("It has those of %s within %s of a failure, a suspect or the end.",
 				node, precise(s.beyond)))
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/cluster/nodelog"
 	"coup/internal/results/rundir"
 )
@@ -50,7 +51,7 @@ func TestAPageWith100MBOfLogsKeepsTheLinesThatMatter(t *testing.T) {
 		require.NoError(t, flood.Add(info.Started.Add(time.Duration(second)*time.Second), text))
 	}
 	require.NoError(t, flood.Close())
-	run := checker.Evidence{Timeline: checker.Timeline{End: 1000 * time.Second}}
+	run := record.Evidence{Timeline: record.Timeline{End: 1000 * time.Second}}
 	failed := checker.Report{DistinctFailures: []checker.Failure{{At: 500 * time.Second}}}
 	var page strings.Builder
 	require.NoError(t, writeReport(&page, dir, info, run, failed, drawTimeline(run, failed), nil, Answers(dir, failed)))

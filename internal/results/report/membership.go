@@ -3,14 +3,14 @@ package report
 import (
 	"fmt"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/history/membership"
 	"coup/internal/format"
 )
 
 // membershipTable lists every membership request and leader failure of the faults, including the member
 // listings. It returns nil if there are none.
-func membershipTable(faults []checker.Fault) (rows [][]string) {
+func membershipTable(faults []record.Fault) (rows [][]string) {
 	for _, f := range faults {
 		if f.Membership == nil {
 			continue

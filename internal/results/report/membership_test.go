@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history/membership"
 	"coup/internal/judge"
 	"coup/internal/results/answers"
@@ -22,8 +23,8 @@ func TestMembershipRequestsAreCheckedAndShown(t *testing.T) {
 			Membership: &membership.History{Version: membership.Version, Initial: membership.Config{Voters: []string{"n1"}},
 				Requests: requests}}}
 	}
-	for result, want := range map[membership.Result]checker.Verdict{
-		membership.OK: checker.Violation, membership.Unknown: checker.Pass,
+	for result, want := range map[membership.Result]record.Verdict{
+		membership.OK: record.Violation, membership.Unknown: record.Pass,
 	} {
 		faults, err := judge.JoinFaults([]nemesis.Event{
 			event(nemesis.Install, nemesis.ResultInstalled,
@@ -35,9 +36,9 @@ func TestMembershipRequestsAreCheckedAndShown(t *testing.T) {
 					Listed: &membership.Config{Voters: []string{"n1"}}, Consistency: membership.Linearizable}),
 		})
 		require.NoError(t, err)
-		evidence := checker.Evidence{Faults: faults, Plan: []checker.Plan{{Fault: nemesis.ConcurrentReconfig, Count: 1}}}
+		evidence := record.Evidence{Faults: faults, Plan: []record.Plan{{Fault: nemesis.ConcurrentReconfig, Count: 1}}}
 		verdict := checker.Judge(t.Context(), evidence, checker.Options{})
-		var got checker.Verdict
+		var got record.Verdict
 		for _, c := range verdict.Checkers {
 			if c.Name == checker.NameMembership {
 				got = c.Verdict

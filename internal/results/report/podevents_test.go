@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
@@ -25,9 +26,9 @@ func TestTheReportListsThePodEventsOfItsRun(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "nodes", node, cluster.PodEventsLog), []byte(text), 0o644))
 	}
 	info := rundir.Info{Started: time.Date(2026, 3, 1, 10, 0, 0, 0, time.UTC),
-		Timeline: checker.Timeline{End: time.Minute}}
+		Timeline: record.Timeline{End: time.Minute}}
 	var page strings.Builder
-	require.NoError(t, writeReport(&page, dir, info, checker.Evidence{}, checker.Report{}, "", nil, answers.Answers{}))
+	require.NoError(t, writeReport(&page, dir, info, record.Evidence{}, checker.Report{}, "", nil, answers.Answers{}))
 	require.Regexp(t, `(?s)Pod events.*n2</td><td>db-2: Killing.*n1</td><td>db-1: Unhealthy: &lt;b&gt;`, page.String())
 	require.NotContains(t, page.String(), "of an earlier window")
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/judge/actions"
 	"coup/internal/judge/rules"
@@ -18,7 +19,7 @@ import (
 // A reasonView is a reason together with the context that the HTML report shows for it.
 type reasonView struct {
 	N        int // index from 0; the timeline's marker links to it
-	R        checker.Reason
+	R        record.Reason
 	Proof    []interval
 	Page     string // relative path of the visualization of its key
 	Run      string // in a series, the report of the run that it comes from
@@ -50,7 +51,7 @@ type interval struct {
 func precise(at time.Duration) string { return fmt.Sprintf("%.3fs", at.Seconds()) }
 
 // intervalsOf positions the operations of a proof, and the suspected faults among them.
-func intervalsOf(proof []checker.Operation, suspects ...actions.Action) (all []interval) {
+func intervalsOf(proof []record.Operation, suspects ...actions.Action) (all []interval) {
 	if len(proof) == 0 {
 		return nil
 	}
@@ -120,7 +121,7 @@ func reasonViews(dir string, info rundir.Info, report checker.Report, series boo
 		if reason.At > 0 && !series {
 			one.Timed, one.Moment = true, diagramCommand(info, dir, reason.At)
 			near := slices.ContainsFunc(looked, func(at time.Duration) bool { return (at - reason.At).Abs() < after })
-			if reason.Verdict == checker.Violation && len(looked) < mostLooked && !near {
+			if reason.Verdict == record.Violation && len(looked) < mostLooked && !near {
 				looked = append(looked, reason.At)
 				if DrawActions != nil {
 					one.Messages = DrawActions(dir, info.Clock, reason.At)
@@ -176,7 +177,7 @@ func Foremost(dir string) time.Duration {
 }
 
 // Explained returns the term under which `coup explain` describes a reason.
-func Explained(r checker.Reason) string {
+func Explained(r record.Reason) string {
 	if _, known := rules.Find(r.Rule); known {
 		return r.Rule
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
 	"coup/internal/testing/compat"
@@ -43,13 +44,13 @@ func TestAPageShowsTheMessagesBetweenNodes(t *testing.T) {
 	require.NoError(t, compat.Unpack("failed.tar.gz", dir))
 	checked, err := Check(t.Context(), dir)
 	require.NoError(t, err)
-	require.Equal(t, checker.Violation, checked.Verdict)
+	require.Equal(t, record.Violation, checked.Verdict)
 	require.Contains(t, text(t, dir, fileReport), "Messages between nodes")
 }
 
 // Catches concurrent operations that are drawn as sequential, and the reverse.
 func TestIntervalsKeepTheOrder(t *testing.T) {
-	drawn := intervalsOf([]checker.Operation{{Text: "a", From: 1, To: 3}, {Text: "b", From: 2, To: time.Hour},
+	drawn := intervalsOf([]record.Operation{{Text: "a", From: 1, To: 3}, {Text: "b", From: 2, To: time.Hour},
 		{Text: "c", From: 2 * time.Hour, To: 3 * time.Hour}, {Text: "d", From: 2}})
 	require.Equal(t, []interval{
 		{Text: "a", Time: "0.000s to 0.000s", Left: 0, Width: 40},
@@ -62,7 +63,7 @@ func TestIntervalsKeepTheOrder(t *testing.T) {
 
 // Catches a hint to draw the actions of a system that records none, and the loss of the link to the timeline.
 func TestOnlyRaftnodeReportsHaveTheDiagramHint(t *testing.T) {
-	found := checker.Report{Reasons: []checker.Reason{{Verdict: checker.Unavailable, At: time.Second}}}
+	found := checker.Report{Reasons: []record.Reason{{Verdict: record.Unavailable, At: time.Second}}}
 	for system, want := range map[string]bool{"raftnode": true, "etcd": false} {
 		view := reasonViews(t.TempDir(), rundir.Info{Versions: map[string]string{system: "v1"}}, found, false)[0]
 		require.Equal(t, want, view.Moment != "", system)
@@ -71,9 +72,9 @@ func TestOnlyRaftnodeReportsHaveTheDiagramHint(t *testing.T) {
 }
 
 func TestTheProofMarksTheSuspectBetweenItsOperations(t *testing.T) {
-	proof := []checker.Operation{{Text: "write", From: 1, To: 2}, {Text: "read", From: 8, To: 9}}
+	proof := []record.Operation{{Text: "write", From: 1, To: 2}, {Text: "read", From: 8, To: 9}}
 	lost := checker.Failure{Reasons: []int{0}, Suspects: []checker.Suspect{{Fault: "kill-all", At: 5}, {Fault: "split"}}}
-	rows := failureViews([]checker.Failure{lost}, []reasonView{{R: checker.Reason{Proof: proof}}}, nil,
+	rows := failureViews([]checker.Failure{lost}, []reasonView{{R: record.Reason{Proof: proof}}}, nil,
 		answers.Answers{})[0].Shown.Proof
 	require.Len(t, rows, 3)
 	require.True(t, rows[1].Suspect)

@@ -56,7 +56,7 @@ var reportPage = template.Must(template.New("report").Funcs(template.FuncMap{
 	"picture": func(svg string) template.URL {
 		return template.URL("data:image/svg+xml;base64," + base64.StdEncoding.EncodeToString([]byte(svg)))
 	},
-	"rule": func(r checker.Reason) string {
+	"rule": func(r record.Reason) string {
 		rule, _ := rules.Find(Explained(r))
 		return rule.Meaning
 	},
@@ -85,7 +85,7 @@ type reported struct {
 
 // writeReport writes a self-contained HTML report with the given timeline drawing. parts is the table of runs in a
 // series, or nil for a single run.
-func writeReport(w io.Writer, dir string, info rundir.Info, evidence checker.Evidence, report checker.Report,
+func writeReport(w io.Writer, dir string, info rundir.Info, evidence record.Evidence, report checker.Report,
 	drawing template.HTML, parts [][]string, a answers.Answers) error {
 	again := format.Readable(info.Repeat())
 	where := info
@@ -97,7 +97,7 @@ func writeReport(w io.Writer, dir string, info rundir.Info, evidence checker.Evi
 		Scope: Inventory(a, report.Scope, false),
 	}
 	if info.Window != nil {
-		until := checker.Never
+		until := record.Never
 		if len(report.DistinctFailures) > 0 {
 			until = cmp.Or(report.DistinctFailures[0].At, until)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/results/rundir"
 )
@@ -74,7 +75,7 @@ func TestTheReportShowsWhereItBroke(t *testing.T) {
 // Catches a name that becomes markup.
 func TestTheReportEscapes(t *testing.T) {
 	run, i := recordRun(t, 0)
-	require.NoError(t, run.Observation(checker.Observation{Asked: ms(950), Time: ms(951), Node: "<i>&",
+	require.NoError(t, run.Observation(record.Observation{Asked: ms(950), Time: ms(951), Node: "<i>&",
 		Role: "leader", Term: 2}))
 	i.Problems = []string{"<script>alert(1)</script>"}
 	require.NoError(t, run.Update(i))
@@ -112,7 +113,7 @@ func TestRoundTime(t *testing.T) {
 
 // Catches a diagram that shows phases which the run never reached because it ended early.
 func TestARunThatEndedEarlyHadNoFinalReads(t *testing.T) {
-	drawing := string(drawTimeline(checker.Evidence{Timeline: checker.Timeline{Load: ms(1000), End: ms(20_000)}},
+	drawing := string(drawTimeline(record.Evidence{Timeline: record.Timeline{Load: ms(1000), End: ms(20_000)}},
 		checker.Report{}))
 	require.Contains(t, drawing, ">workload<")
 	require.NotContains(t, drawing, "final reads")

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/judge"
@@ -26,7 +27,7 @@ var started = time.Date(2026, 5, 4, 3, 2, 1, 0, time.UTC)
 func info() rundir.Info {
 	return rundir.Info{
 		Name: "nightly", Seed: 42, Command: []string{"coup", "verify"}, Environment: "netns", Started: started,
-		Plan: []checker.Plan{{Fault: "kill-leader", Count: 1, KeepsQuorum: true}},
+		Plan: []record.Plan{{Fault: "kill-leader", Count: 1, KeepsQuorum: true}},
 	}
 }
 
@@ -68,10 +69,10 @@ func recordRun(t *testing.T, stale int64) (*rundir.Run, rundir.Info) {
 	fault.Processes = map[string]cluster.ProcessState{"n1": {State: "running", PID: 7}}
 	require.NoError(t, run.Fault(fault))
 	require.NoError(t,
-		run.Observation(checker.Observation{Asked: ms(900), Time: ms(901), Node: "n1", Role: "leader", Term: 1}))
+		run.Observation(record.Observation{Asked: ms(900), Time: ms(901), Node: "n1", Role: "leader", Term: 1}))
 	ended := started.Add(22 * time.Second)
 	i.Ended = &ended
-	i.Timeline = checker.Timeline{Load: ms(1000), Quiet: ms(20_500), Final: ms(20_900), End: ms(22_000)}
+	i.Timeline = record.Timeline{Load: ms(1000), Quiet: ms(20_500), Final: ms(20_900), End: ms(22_000)}
 	require.NoError(t, run.Update(i))
 	require.NoError(t, run.Flush())
 	return run, i
@@ -91,7 +92,7 @@ func TestARunIsRecordedAndChecked(t *testing.T) {
 	run, i := recordRun(t, 0)
 	report, err := Check(t.Context(), run.Dir())
 	require.NoError(t, err)
-	require.Equal(t, checker.Pass, report.Verdict, "%v", report.Reasons)
+	require.Equal(t, record.Pass, report.Verdict, "%v", report.Reasons)
 	require.Equal(t, 571, report.Stats.Invoked)
 
 	require.Equal(t, rundir.Verdict{Schema: 1, Report: report}, verdictOf(t, run.Dir()))
@@ -100,13 +101,13 @@ func TestARunIsRecordedAndChecked(t *testing.T) {
 	i.Schema, i.Lines = 1, map[string]int{rundir.FileHistory: 1142, rundir.FileFaults: 2, rundir.FileObservations: 1}
 	i.RecordVersion = rundir.RecordVersion
 	require.Equal(t, i, loaded)
-	require.Equal(t, []checker.Fault{{
+	require.Equal(t, []record.Fault{{
 		ID: 1, Name: "kill-leader", Class: "process", Targets: []string{"n1"}, Down: []string{"n1"}, Halted: []string{"n1"},
 		Killed: []string{"n1"}, Effect: nemesis.KillLeader.Declared(),
-		Attempt: checker.Installed, Healing: checker.Healed,
+		Attempt: record.Installed, Healing: record.Healed,
 		Begun: ms(8000), From: ms(8100), To: ms(12_000), Cleared: ms(12_500),
 	}}, evidence.Faults)
-	require.Equal(t, []checker.Observation{{Asked: ms(900), Time: ms(901), Node: "n1", Role: "leader", Term: 1}},
+	require.Equal(t, []record.Observation{{Asked: ms(900), Time: ms(901), Node: "n1", Role: "leader", Term: 1}},
 		evidence.Observations)
 
 	summary := text(t, run.Dir(), fileSummary)
@@ -128,11 +129,11 @@ func TestARunIsRecordedAndChecked(t *testing.T) {
 
 // Catches recorded evidence about a fault that is ignored.
 func TestTheRecordedKindOfAFaultCounts(t *testing.T) {
-	for change, want := range map[[2]string]checker.Verdict{
-		{`"result":"installed"`, `"result":"installed","breach":"n1 started with corrupted files"`}: checker.Violation,
-		{`"result":"healed"`, `"result":"healed","breach":"n1 lost a member"`}:                      checker.Violation,
-		{`"result":"healed"`, `"result":"not-healed","reason":"a rule is left"`}:                    checker.Harness,
-		{`"result":"installed"`, `"result":"indeterminate","reason":"n1 still runs"`}:               checker.Inconclusive,
+	for change, want := range map[[2]string]record.Verdict{
+		{`"result":"installed"`, `"result":"installed","breach":"n1 started with corrupted files"`}: record.Violation,
+		{`"result":"healed"`, `"result":"healed","breach":"n1 lost a member"`}:                      record.Violation,
+		{`"result":"healed"`, `"result":"not-healed","reason":"a rule is left"`}:                    record.Harness,
+		{`"result":"installed"`, `"result":"indeterminate","reason":"n1 still runs"`}:               record.Inconclusive,
 	} {
 		run, _ := recordRun(t, 0)
 		faults := text(t, run.Dir(), rundir.FileFaults)
@@ -149,14 +150,14 @@ func TestTheRecordedKindOfAFaultCounts(t *testing.T) {
 	back.Processes = map[string]cluster.ProcessState{"n1": {State: "dead", Lost: &cluster.LostData{Names: 1}},
 		"n2": {State: "dead", Lost: &cluster.LostData{Names: 2, Pages: 1}}}
 	require.Equal(t, "1 overwritten page and 3 directory changes", judge.Installed(back).Lost)
-	require.Equal(t, []checker.Clock{{Node: "n1", Rate: 1, Jump: 4 * time.Second}}, judge.Installed(back).Clocks,
+	require.Equal(t, []record.Clock{{Node: "n1", Rate: 1, Jump: 4 * time.Second}}, judge.Installed(back).Clocks,
 		"back is as far off as forth")
 }
 
 // Catches a fault that the nemesis reports as active although the clients' responses prove otherwise.
 func TestAResponseOfADeadNodeDisprovesTheFault(t *testing.T) {
 	// kill-starting lets the node run from time to time.
-	for fault, want := range map[string]checker.Verdict{"kill-leader": checker.Harness, "kill-starting": checker.Pass} {
+	for fault, want := range map[string]record.Verdict{"kill-leader": record.Harness, "kill-starting": record.Pass} {
 		run, i := recordRun(t, 0)
 		i.Plan[0].Fault = fault
 		faults := strings.ReplaceAll(text(t, run.Dir(), rundir.FileFaults), "kill-leader", fault)
@@ -207,7 +208,7 @@ func TestAViolationIsReported(t *testing.T) {
 	run, _ := recordRun(t, 2)
 	report, err := Check(t.Context(), run.Dir())
 	require.NoError(t, err)
-	require.Equal(t, checker.Violation, report.Verdict)
+	require.Equal(t, record.Violation, report.Verdict)
 	require.FileExists(t, filepath.Join(run.Dir(), rundir.DirPages, "k1.html"))
 	summary := text(t, run.Dir(), fileSummary)
 	require.Contains(t, summary, "# coup: violation")
@@ -238,7 +239,7 @@ func cut(t *testing.T, dir, name string, bytes int64) {
 
 // Catches a check that cannot read the files of a killed run, or that treats the run as complete.
 func TestAKilledRunIsChecked(t *testing.T) {
-	for stale, want := range []checker.Verdict{checker.Inconclusive, checker.Violation, checker.Violation} {
+	for stale, want := range []record.Verdict{record.Inconclusive, record.Violation, record.Violation} {
 		run, _ := recordRun(t, int64(stale))
 		require.NoError(t, run.Update(info())) // the run never recorded its progress
 		require.NoError(t, run.Close())
@@ -251,7 +252,7 @@ func TestAKilledRunIsChecked(t *testing.T) {
 		require.Equal(t, want, verdictOf(t, run.Dir()).Verdict)
 		var reasons []string
 		for _, r := range report.Reasons {
-			require.Contains(t, []checker.Verdict{checker.Violation, checker.Inconclusive}, r.Verdict, r.Text)
+			require.Contains(t, []record.Verdict{record.Violation, record.Inconclusive}, r.Verdict, r.Text)
 			reasons = append(reasons, r.Text)
 		}
 		require.Contains(t, reasons,
@@ -273,7 +274,7 @@ func TestARunWithoutItsFindingsDoesNotPass(t *testing.T) {
 	require.NoError(t, run.Close())
 	report, err := Check(t.Context(), run.Dir())
 	require.NoError(t, err)
-	require.Equal(t, checker.Inconclusive, report.Verdict)
+	require.Equal(t, record.Inconclusive, report.Verdict)
 	require.Contains(t, report.Reasons[0].Text, "The run was cut short")
 }
 
@@ -314,7 +315,7 @@ func TestDamageIsAFailureOfTheSuite(t *testing.T) {
 			c.damage(t, run.Dir())
 			report, err := Check(t.Context(), run.Dir())
 			require.NoError(t, err)
-			require.Equal(t, checker.Harness, report.Verdict)
+			require.Equal(t, record.Harness, report.Verdict)
 			require.Contains(t, report.Reasons[0].Text, c.want)
 		})
 	}
@@ -367,7 +368,7 @@ func TestRecordsAreInTheFilesAtOnce(t *testing.T) {
 	require.NoError(t, err)
 	defer run.Close()
 	require.NoError(t, run.Fault(nemesis.Event{ID: 1, Fault: "pause", Phase: nemesis.Install}))
-	require.NoError(t, run.Observation(checker.Observation{Node: "n1", Error: "refused"}))
+	require.NoError(t, run.Observation(record.Observation{Node: "n1", Error: "refused"}))
 	require.Contains(t, text(t, run.Dir(), rundir.FileFaults), `"fault":"pause"`)
 	require.Contains(t, text(t, run.Dir(), rundir.FileObservations), `"error":"refused"`)
 	e := history.Event{Time: time.Second, Type: history.Invoke, F: history.Read, Key: "k1", Node: "n1"}
@@ -386,7 +387,7 @@ func TestARecipeIsMeasured(t *testing.T) {
 	require.NoError(t, run.Update(i))
 	report, err := Check(t.Context(), run.Dir())
 	require.NoError(t, err)
-	require.Equal(t, checker.Pass, report.Verdict)
+	require.Equal(t, record.Pass, report.Verdict)
 	require.Equal(t, "growth", report.Recipe.Name)
 	require.Equal(t, 600*time.Millisecond, report.Recipe.Steps[0].Took, "100 ms to install it, 500 ms to heal it")
 	require.Equal(t, report.Recipe, verdictOf(t, run.Dir()).Recipe)
@@ -400,7 +401,7 @@ func TestARecipeIsMeasured(t *testing.T) {
 // an incomplete last line that is mistaken for corruption.
 func TestActionLogsAreChecked(t *testing.T) {
 	run, i := recordRun(t, 0)
-	i.Timeline = checker.Timeline{Load: ms(1000), Quiet: ms(20_500), Final: ms(20_900), End: ms(22_000)}
+	i.Timeline = record.Timeline{Load: ms(1000), Quiet: ms(20_500), Final: ms(20_900), End: ms(22_000)}
 	require.NoError(t, run.Update(i))
 	require.NoError(t, run.Flush())
 	_, evidence, err := judge.Load(run.Dir())
@@ -417,7 +418,7 @@ func TestActionLogsAreChecked(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte(lines), 0o600))
 	report, err := Check(t.Context(), run.Dir())
 	require.NoError(t, err)
-	require.Equal(t, checker.Violation, report.Verdict)
+	require.Equal(t, record.Violation, report.Verdict)
 	require.Equal(t, checker.NameActions, report.Reasons[0].Checker)
 	require.Contains(t, report.Reasons[0].Text, "I6: n1 had sent messages in term 3")
 
@@ -429,9 +430,9 @@ func TestActionLogsAreChecked(t *testing.T) {
 	require.Empty(t, evidence.Actions.Broken, "what it did in the hole may explain it")
 	report, err = Check(t.Context(), run.Dir())
 	require.NoError(t, err)
-	require.NotEqual(t, checker.Pass, report.Verdict)
-	require.True(t, slices.ContainsFunc(report.Reasons, func(r checker.Reason) bool {
-		return r.Checker == checker.NameActions && r.Verdict == checker.Inconclusive &&
+	require.NotEqual(t, record.Pass, report.Verdict)
+	require.True(t, slices.ContainsFunc(report.Reasons, func(r record.Reason) bool {
+		return r.Checker == checker.NameActions && r.Verdict == record.Inconclusive &&
 			strings.Contains(r.Text, "2 actions were not checked")
 	}), "what was not judged is no part of a pass: %v", report.Reasons)
 

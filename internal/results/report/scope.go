@@ -20,7 +20,7 @@ type ScopeLine struct{ Label, Text string }
 
 // ScopeLines describes a scope for people. The brief form, for terminals, omits the reasons, counts many faults by
 // class, and shows only the first few notes. It returns nil for a verdict of an earlier release, which has none.
-func ScopeLines(s *checker.Scope, brief bool) (lines []ScopeLine) {
+func ScopeLines(s *record.Scope, brief bool) (lines []ScopeLine) {
 	if s == nil {
 		return nil
 	}
@@ -136,7 +136,7 @@ func byClass(names []string) string {
 	return format.Of(len(names), "fault type") + ": " + strings.Join(classes, ", ")
 }
 
-func workloadOf(s *checker.Scope) (items []string) {
+func workloadOf(s *record.Scope) (items []string) {
 	for _, f := range s.Operations {
 		items = append(items, f.String())
 	}
@@ -153,7 +153,7 @@ func workloadOf(s *checker.Scope) (items []string) {
 
 // Supporting splits the reasons of a report into those that support its verdict and the weaker ones, such as the
 // coverage gaps of a run that found a violation.
-func Supporting(r checker.Report) (supporting, weaker []checker.Reason) {
+func Supporting(r checker.Report) (supporting, weaker []record.Reason) {
 	for _, reason := range r.Reasons {
 		if reason.Verdict == r.Verdict {
 			supporting = append(supporting, reason)

@@ -7,12 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 )
 
 // Catches "no faults" beside a crash that a fault caused before it was complete.
 func TestAFaultThatEndedEarlyIsNotDenied(t *testing.T) {
-	e := checker.Evidence{Plan: []checker.Plan{{Fault: "combination", Count: 1}},
-		Faults: []checker.Fault{{ID: 1, Name: "combination", Attempt: checker.Installed, Begun: time.Second,
+	e := record.Evidence{Plan: []record.Plan{{Fault: "combination", Count: 1}},
+		Faults: []record.Fault{{ID: 1, Name: "combination", Attempt: record.Installed, Begun: time.Second,
 			Missed: "ended before all of its conditions held"}}}
 	require.Regexp(t, "^only attempts .*: combination$",
 		ScopeLines(checker.Check(t.Context(), e, checker.Options{}).Scope, true)[0].Text)

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/internal/format"
 	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
@@ -24,7 +26,7 @@ const FileSeries = rundir.FileSeries
 // A Series is the combined result of many runs, as shown in their report.
 type Series struct {
 	Info    rundir.Info
-	Verdict checker.Verdict
+	Verdict record.Verdict
 	Line    string // one-sentence summary
 	// Answers open the page and the summary. Their headline counts only if they have a failure.
 	Answers  answers.Answers
@@ -37,7 +39,7 @@ type Series struct {
 	// Checked, if not nil, is the content of verdict.json. Otherwise that has one reason for each finding and note.
 	Checked *checker.Report `text:"whole"`
 	// Scope, if not nil, is what the runs covered together.
-	Scope *checker.Scope `text:"whole"`
+	Scope *record.Scope `text:"whole"`
 	// Top and TopMarkdown come first in the page and in the summary. They must be escaped already.
 	Top         template.HTML `text:"whole"`
 	TopMarkdown string        `text:"whole"`
@@ -48,7 +50,7 @@ type Series struct {
 // A Case is a part of a series that a CI system shows as a test case.
 type Case struct {
 	Class, Name string
-	Verdict     checker.Verdict
+	Verdict     record.Verdict
 	Took        time.Duration
 	Reasons     []string
 	Output      string
@@ -57,7 +59,7 @@ type Case struct {
 // A Finding is a run or other part of a series that did not pass.
 type Finding struct {
 	Name      string
-	Verdict   checker.Verdict
+	Verdict   record.Verdict
 	Reasons   []string
 	Minimized string `text:"whole"` // the minimized reproduction
 	Page      string // the run's own report, relative to the series; may be empty
@@ -81,7 +83,7 @@ type Table struct {
 }
 
 // ScopeTable returns the table of what the parts of a series, such as "runs", covered together.
-func ScopeTable(scope *checker.Scope, parts string) Table {
+func ScopeTable(scope *record.Scope, parts string) Table {
 	rows := [][]string{{"", "all " + parts + " together"}}
 	for _, line := range ScopeLines(scope, false) {
 		rows = append(rows, []string{line.Label, line.Text})
@@ -103,17 +105,17 @@ func (s Series) verdict() checker.Report {
 	if s.Checked != nil {
 		return *s.Checked
 	}
-	checked := checker.Report{Verdict: s.Verdict, Reasons: []checker.Reason{}, Scope: s.Scope,
-		Stats: checker.Stats{Invoked: s.Ops, OK: s.OK}}
+	checked := checker.Report{Verdict: s.Verdict, Reasons: []record.Reason{}, Scope: s.Scope,
+		Stats: stats.Stats{Invoked: s.Ops, OK: s.OK}}
 	for _, f := range s.Findings {
-		reason := checker.Reason{Verdict: f.Verdict, Checker: "runs", Text: f.Name}
+		reason := record.Reason{Verdict: f.Verdict, Checker: "runs", Text: f.Name}
 		if len(f.Reasons) > 0 {
 			reason.Text += ": " + f.Reasons[0]
 		}
 		checked.Reasons = append(checked.Reasons, reason)
 	}
 	for _, note := range s.Notes {
-		checked.Reasons = append(checked.Reasons, checker.Reason{Verdict: checker.Inconclusive, Checker: "runs", Text: note})
+		checked.Reasons = append(checked.Reasons, record.Reason{Verdict: record.Inconclusive, Checker: "runs", Text: note})
 	}
 	checked.Checkers = []checker.Result{{Name: "runs", Verdict: s.Verdict, Summary: s.Line}}
 	return checked
@@ -121,7 +123,7 @@ func (s Series) verdict() checker.Report {
 
 // Meaning returns the phrase for the headline.
 func (s Series) Meaning() string {
-	if s.Checked == nil && s.Verdict != checker.Inconclusive {
+	if s.Checked == nil && s.Verdict != record.Inconclusive {
 		return s.Verdict.Meaning()
 	}
 	return answers.Meaning(s.verdict())

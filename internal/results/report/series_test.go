@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge"
 	"coup/internal/results/rundir"
 )
@@ -22,9 +22,9 @@ func TestPageOfManyRuns(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, Series{
 		Info:    rundir.Info{Name: "sweep", Started: time.Now(), Options: []byte(`{"faults":["split"]}`)},
-		Verdict: checker.Violation,
+		Verdict: record.Violation,
 		Line:    hostile,
-		Findings: []Finding{{Name: hostile, Verdict: checker.Violation, Reasons: []string{hostile}, Minimized: hostile,
+		Findings: []Finding{{Name: hostile, Verdict: record.Violation, Reasons: []string{hostile}, Minimized: hostile,
 			Ways: []Way{{"To do it again", long}}}},
 		Tables: []Table{{Name: hostile, Rows: [][]string{{"a", hostile}, {"1", hostile}}}},
 	}.Write(dir))
@@ -41,7 +41,7 @@ func TestPageOfManyRuns(t *testing.T) {
 	require.NotContains(t, string(page), "<script>")
 	checked, err := rundir.LoadVerdict(dir)
 	require.NoError(t, err)
-	require.Equal(t, checker.Violation, checked.Verdict)
+	require.Equal(t, record.Violation, checked.Verdict)
 	require.Len(t, checked.Reasons, 1)
 	_, _, err = judge.Load(dir)
 	require.ErrorContains(t, err, "name one of the runs")

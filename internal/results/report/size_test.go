@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
@@ -18,7 +19,7 @@ import (
 // Catches a page that grows with the run until it is too large for browsers and CI artifacts.
 func TestPagesStaySmall(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	run := checker.Evidence{Timeline: checker.Timeline{Load: time.Second, End: 101 * time.Second}}
+	run := record.Evidence{Timeline: record.Timeline{Load: time.Second, End: 101 * time.Second}}
 	for i := range 100_000 {
 		begun := time.Second + time.Duration(i)*time.Millisecond + time.Duration(random.IntN(1e6))
 		run.Ops = append(run.Ops, history.Op{
@@ -38,14 +39,14 @@ func TestPagesStaySmall(t *testing.T) {
 	var course Course
 	parts := [][]string{{"window", "verdict"}}
 	for at := time.Duration(0); at < whole; at += time.Minute {
-		window := checker.Evidence{Ops: run.Ops[:2000], Timeline: checker.Timeline{End: time.Minute}}
-		window.Faults = []checker.Fault{{Name: "split", Attempt: checker.Installed,
+		window := record.Evidence{Ops: run.Ops[:2000], Timeline: record.Timeline{End: time.Minute}}
+		window.Faults = []record.Fault{{Name: "split", Attempt: record.Installed,
 			From: 10 * time.Second, To: 20 * time.Second}}
 		course.Add(window, at)
 		parts = append(parts, []string{fmt.Sprint(at), "pass"})
 	}
 	dir := t.TempDir()
-	require.NoError(t, WriteSeries(dir, rundir.Info{Timeline: checker.Timeline{End: whole}}, checker.Report{}, &course,
+	require.NoError(t, WriteSeries(dir, rundir.Info{Timeline: record.Timeline{End: whole}}, checker.Report{}, &course,
 		parts))
 	soak := text(t, dir, fileReport)
 	require.Contains(t, soak, "7h59m0s")

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/history/membership"
 	"coup/internal/format"
@@ -35,11 +34,11 @@ func (l *stateLog) set(node string, at time.Duration, class, text string) {
 		l.all[i].To = at
 	}
 	l.latest[node] = len(l.all)
-	l.all = append(l.all, state{node, class, text, at, checker.Never})
+	l.all = append(l.all, state{node, class, text, at, record.Never})
 }
 
 // roleStates returns the roles that the nodes reported.
-func roleStates(observations []checker.Observation) []state {
+func roleStates(observations []record.Observation) []state {
 	log := stateLog{latest: map[string]int{}}
 	for _, o := range observations {
 		switch {
@@ -59,7 +58,7 @@ func roleStates(observations []checker.Observation) []state {
 }
 
 // downtimes returns the periods in which nodes were killed or paused, or had exited and not yet responded again.
-func downtimes(evidence checker.Evidence, done []actions.Action) (all []state) {
+func downtimes(evidence record.Evidence, done []actions.Action) (all []state) {
 	for _, i := range evidence.Incidents {
 		if i.Exit == nil {
 			continue
@@ -84,19 +83,19 @@ func downtimes(evidence checker.Evidence, done []actions.Action) (all []state) {
 	return all
 }
 
-// respondsAgain returns when a node first responded to a status request that was sent after a time, or checker.Never.
-func respondsAgain(evidence checker.Evidence, node string, after time.Duration) time.Duration {
+// respondsAgain returns when a node first responded to a status request that was sent after a time, or record.Never.
+func respondsAgain(evidence record.Evidence, node string, after time.Duration) time.Duration {
 	for _, o := range evidence.Observations {
 		if o.Node == node && o.Asked > after && o.Error == "" {
 			return o.Time
 		}
 	}
-	return checker.Never
+	return record.Never
 }
 
 // memberStates returns the membership of the nodes, as it was last listed or acknowledged. It is empty if no fault
 // changed the membership.
-func memberStates(faults []checker.Fault, nodes []string) []state {
+func memberStates(faults []record.Fault, nodes []string) []state {
 	const voter, learner, absent = "voter", "learner", "not a member"
 	const joining, leaving = "to become a voter", "to be removed" // after a deferred change
 	type change struct {
@@ -141,7 +140,7 @@ func memberStates(faults []checker.Fault, nodes []string) []state {
 		}
 		if f.HealedVoters != nil {
 			list(f.Cleared, membership.Config{Voters: f.HealedVoters}, "")
-		} else if f.Membership == nil && f.Voters != nil && f.Healing == checker.Healed {
+		} else if f.Membership == nil && f.Voters != nil && f.Healing == record.Healed {
 			for _, node := range nodes { // no listing shows the result
 				changes = append(changes, change{Node: node, From: f.Cleared})
 			}
@@ -174,7 +173,7 @@ type clusterStates struct {
 	Actions              []actions.Action
 }
 
-func statesOf(evidence checker.Evidence) clusterStates {
+func statesOf(evidence record.Evidence) clusterStates {
 	c := clusterStates{Nodes: nodesOf(evidence.Observations), Actions: actions.Of(evidence)}
 	c.Roles = roleStates(evidence.Observations)
 	c.Down = downtimes(evidence, c.Actions)

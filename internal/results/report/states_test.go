@@ -5,20 +5,20 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/history/membership"
 	"coup/internal/judge/actions"
 )
 
 // Catches an isolated node that seems to know the leader, which coup has learned from another.
 func TestARoleIsOnlyWhatItsNodeReported(t *testing.T) {
-	roles := roleStates([]checker.Observation{{Node: "n1", Role: "follower", Term: 4, Leader: "n3"}})
+	roles := roleStates([]record.Observation{{Node: "n1", Role: "follower", Term: 4, Leader: "n3"}})
 	require.Equal(t, "follower in term 4", roles[0].Text)
 }
 
 func TestAKilledNodeIsDownUntilItHasRestarted(t *testing.T) {
 	kill := actions.Action{Killed: []string{"n1"}, From: 1, To: 2, Cleared: 9}
-	require.EqualValues(t, 9, downtimes(checker.Evidence{}, []actions.Action{kill})[0].To)
+	require.EqualValues(t, 9, downtimes(record.Evidence{}, []actions.Action{kill})[0].To)
 }
 
 // Catches a disagreement between two nodes that looks like a member that was added again.
@@ -29,7 +29,7 @@ func TestAChangeOfMembershipNamesItsSource(t *testing.T) {
 		{Op: membership.List, Node: "n1", Listed: &voter, Return: 2},
 		{Op: membership.List, Node: "n3", Listed: &voter, Return: 3}}}
 	var texts []string
-	for _, s := range memberStates([]checker.Fault{{Membership: h}}, voter.Voters) {
+	for _, s := range memberStates([]record.Fault{{Membership: h}}, voter.Voters) {
 		texts = append(texts, s.Text)
 	}
 	require.Equal(t, []string{"voter", "not a member, as listed by n2", "voter, as listed by n1"}, texts)
@@ -44,7 +44,7 @@ func TestADeferredChangeIsDrawnOnlyAsAPromise(t *testing.T) {
 		{Op: membership.Remove, Member: "n4", Node: "n2", Result: membership.OK, Return: 2},
 		{Op: membership.List, Node: "n3", Listed: &voters, Return: 3}}}
 	drawn := map[string][]string{}
-	for _, s := range memberStates([]checker.Fault{{Membership: h}}, []string{"n1", "n4"}) {
+	for _, s := range memberStates([]record.Fault{{Membership: h}}, []string{"n1", "n4"}) {
 		drawn[s.Node] = append(drawn[s.Node], s.Class+": "+s.Text)
 	}
 	require.Equal(t, map[string][]string{
@@ -54,8 +54,8 @@ func TestADeferredChangeIsDrawnOnlyAsAPromise(t *testing.T) {
 }
 
 func TestAMemberThatWasAddedForAQuorumTestIsAVoter(t *testing.T) {
-	grow := checker.Fault{From: 3, Voters: []string{"n4"}, QuorumVoters: []string{"n4", "n5"},
-		Isolation: checker.Span{From: 1, To: 2}}
-	require.Equal(t, []state{{"n5", "voter", "voter", 1, 3}, {"n5", "outsider", "not a member", 3, checker.Never}},
-		memberStates([]checker.Fault{grow}, []string{"n5"}))
+	grow := record.Fault{From: 3, Voters: []string{"n4"}, QuorumVoters: []string{"n4", "n5"},
+		Isolation: record.Span{From: 1, To: 2}}
+	require.Equal(t, []state{{"n5", "voter", "voter", 1, 3}, {"n5", "outsider", "not a member", 3, record.Never}},
+		memberStates([]record.Fault{grow}, []string{"n5"}))
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/internal/format"
 	"coup/internal/judge/actions"
 	"coup/internal/nemesis/faultname"
@@ -16,7 +18,7 @@ import (
 
 // writeSummary writes the Markdown summary of a run or soak for a CI job's page. parts is the table of a soak's
 // windows, or nil.
-func writeSummary(w io.Writer, info rundir.Info, evidence checker.Evidence, r checker.Report, parts [][]string,
+func writeSummary(w io.Writer, info rundir.Info, evidence record.Evidence, r checker.Report, parts [][]string,
 	a answers.Answers) error {
 	var open, folded markdown
 	open.paragraph("# coup: " + InMarkdown(string(r.Verdict)))
@@ -32,7 +34,7 @@ func writeSummary(w io.Writer, info rundir.Info, evidence checker.Evidence, r ch
 		folded.labeled(line.Label, InMarkdown(line.Text))
 	}
 	s := summary{repeat: info.Repeat(), title: "Scope, checks and statistics"}
-	if r.Verdict == checker.Pass { // the page has the tables
+	if r.Verdict == record.Pass { // the page has the tables
 		folded.labeled("checks passed", InMarkdown(strings.Join(passedChecks(r), ", ")))
 		s.title, s.mostLines = "Scope and checks", passLines
 	} else {
@@ -47,14 +49,14 @@ func writeSummary(w io.Writer, info rundir.Info, evidence checker.Evidence, r ch
 	return err
 }
 
-func describeRun(info rundir.Info, stats checker.Stats) string {
+func describeRun(info rundir.Info, stats stats.Stats) string {
 	return fmt.Sprintf("%s on %s, seed %d, %s. %s, %s ok.", info.Subject(), info.Environment, info.Seed,
 		format.Time(info.Timeline.End), format.Of(stats.Invoked, "operation"), format.Count(stats.OK))
 }
 
 func passedChecks(r checker.Report) (names []string) {
 	for _, c := range r.Checkers {
-		if c.Verdict == checker.Pass && !c.Skipped {
+		if c.Verdict == record.Pass && !c.Skipped {
 			names = append(names, c.Name)
 		}
 	}
@@ -75,7 +77,7 @@ func (m *markdown) findings(r checker.Report, a answers.Answers, done []actions.
 		m.endList()
 	}
 	supporting, weaker := Supporting(r)
-	supporting = slices.DeleteFunc(supporting, func(reason checker.Reason) bool {
+	supporting = slices.DeleteFunc(supporting, func(reason record.Reason) bool {
 		return slices.ContainsFunc(r.DistinctFailures, func(f checker.Failure) bool {
 			return len(f.Proof) > 0 && strings.HasSuffix(reason.Text, f.Proof[0]) // a soak prefixes the window
 		})
@@ -98,7 +100,7 @@ func (m *markdown) findings(r checker.Report, a answers.Answers, done []actions.
 }
 
 // statistics writes the tables of a run.
-func (m *markdown) statistics(info rundir.Info, evidence checker.Evidence, r checker.Report, parts [][]string) {
+func (m *markdown) statistics(info rundir.Info, evidence record.Evidence, r checker.Report, parts [][]string) {
 	checks := [][]string{{"checker", "verdict", "summary"}}
 	for _, c := range r.Checkers {
 		if c.Skipped {
@@ -149,7 +151,7 @@ func (s Series) summary() string {
 		tables.table(t.Name, t.Rows)
 	}
 	all := summary{open: open.String() + details.String(), repeat: s.Repeat, title: "Details", folded: tables.String()}
-	if s.Verdict == checker.Pass {
+	if s.Verdict == record.Pass {
 		all.open, all.folded = firstLines(open.String(), passLines-frameLines), details.String()+tables.String()
 	}
 	return all.String()

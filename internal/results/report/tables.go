@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/progress"
+	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/history"
 	"coup/internal/format"
 	"coup/internal/nemesis/faultname"
@@ -16,7 +19,7 @@ import (
 
 // Operations returns the table of outcomes and latencies by operation type. As in all these tables, the first row is
 // the header.
-func Operations(s checker.Stats) [][]string {
+func Operations(s stats.Stats) [][]string {
 	rows := [][]string{{"operation", "ok", "fail", "info", "p50", "p99", "max"}}
 	for _, op := range s.Ops {
 		rows = append(rows, []string{
@@ -32,7 +35,7 @@ func Operations(s checker.Stats) [][]string {
 func Faults(r checker.Report) [][]string {
 	kinds := slices.DeleteFunc(slices.Clone(Kinds(r.Coverage.Rows)), func(f history.F) bool {
 		return r.Scope != nil && !slices.Contains(r.Scope.Operations, f) &&
-			!slices.ContainsFunc(r.Stats.Ops, func(s checker.OpStats) bool { return s.F == f && s.Invoked > 0 })
+			!slices.ContainsFunc(r.Stats.Ops, func(s stats.OpStats) bool { return s.F == f && s.Invoked > 0 })
 	})
 	rows := [][]string{CoveredHeading(kinds...)}
 	counts := map[string]checker.FaultCount{}
@@ -48,7 +51,7 @@ func Faults(r checker.Report) [][]string {
 	}
 	for _, row := range r.Coverage.Rows {
 		c := counts[row.Fault]
-		if c.Planned == 0 && c.Installed == 0 && c.Verdict == checker.Pass {
+		if c.Planned == 0 && c.Installed == 0 && c.Verdict == record.Pass {
 			continue // an optional fault of an adaptive run, which the scope lists as skipped
 		}
 		cells := Covered(row, fmt.Sprintf("%d/%d", c.Installed, attempts(c)), kinds...)
@@ -69,8 +72,8 @@ func attempts(c checker.FaultCount) int {
 }
 
 // Kinds returns the operation types that the rows count.
-func Kinds(rows []checker.CoverageRow) []history.F {
-	var all checker.CoverageRow
+func Kinds(rows []progress.CoverageRow) []history.F {
+	var all progress.CoverageRow
 	for _, row := range rows {
 		all.Add(row)
 	}
@@ -87,7 +90,7 @@ func CoveredHeading(kinds ...history.F) []string {
 }
 
 // Covered returns the table row of the operations that succeeded under a fault.
-func Covered(row checker.CoverageRow, installed string, kinds ...history.F) []string {
+func Covered(row progress.CoverageRow, installed string, kinds ...history.F) []string {
 	cells := []string{faultname.Printed(row.Fault), installed, format.Seconds(row.InForce)}
 	for _, f := range kinds {
 		c := row.Of(f)
@@ -104,7 +107,7 @@ const (
 
 // Failures returns the table of errors, broken down by the fault that was active. It returns nil if all operations
 // succeeded.
-func Failures(s checker.Stats) [][]string {
+func Failures(s stats.Stats) [][]string {
 	if len(s.Failures) == 0 {
 		return nil
 	}
@@ -137,7 +140,7 @@ func Failures(s checker.Stats) [][]string {
 }
 
 // Impact returns the table of each fault's effect on clients, or nil if no fault was active.
-func Impact(impacts []checker.Impact) [][]string {
+func Impact(impacts []stats.Impact) [][]string {
 	if len(impacts) == 0 {
 		return nil
 	}
@@ -150,7 +153,7 @@ func Impact(impacts []checker.Impact) [][]string {
 }
 
 // Recovery returns the table of each fault type's effect on clients, or nil if no fault was active.
-func Recovery(kinds []checker.Recovery) [][]string {
+func Recovery(kinds []stats.Recovery) [][]string {
 	if len(kinds) == 0 {
 		return nil
 	}

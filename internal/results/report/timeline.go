@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/format"
 	"coup/internal/judge/actions"
@@ -29,7 +30,7 @@ const (
 
 // A timeline draws a run on one time axis: a lane for each node, and the clients' outcomes and latencies.
 type timeline struct {
-	evidence checker.Evidence
+	evidence record.Evidence
 	report   checker.Report
 	end      time.Duration
 	out      strings.Builder
@@ -37,7 +38,7 @@ type timeline struct {
 }
 
 // drawTimeline returns the timeline as SVG, which takes its colors from the page. It returns "" for an empty run.
-func drawTimeline(evidence checker.Evidence, report checker.Report) template.HTML {
+func drawTimeline(evidence record.Evidence, report checker.Report) template.HTML {
 	d := timeline{evidence: evidence, report: report, end: endOf(evidence), y: 6}
 	if d.end <= 0 {
 		return ""
@@ -284,7 +285,7 @@ func (d *timeline) latencies(bins []bin) {
 }
 
 // nodesOf returns the observed nodes, with n2 before n10.
-func nodesOf(observations []checker.Observation) []string {
+func nodesOf(observations []record.Observation) []string {
 	nodes := map[string]bool{}
 	for _, o := range observations {
 		nodes[o.Node] = true

@@ -12,6 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/model"
+	"coup/checker/record"
+	"coup/checker/register"
 	"coup/history"
 	"coup/internal/judge"
 	"coup/internal/results/rundir"
@@ -26,12 +29,12 @@ func TestAVerdictIsReturnedFromAReadOnlyDirectory(t *testing.T) {
 	var unwritten *rundir.UnwrittenError
 	report, err := Check(t.Context(), run.Dir())
 	require.ErrorAs(t, err, &unwritten)
-	require.Equal(t, checker.Violation, report.Verdict)
+	require.Equal(t, record.Violation, report.Verdict)
 
 	// Findings that only run.json would have held are reported too.
 	require.NoError(t, os.Remove(filepath.Join(run.Dir(), rundir.FileInfo)))
 	require.NoError(t, os.MkdirAll(filepath.Join(run.Dir(), rundir.FileInfo, "taken"), 0o755))
-	i.Findings = []checker.Reason{{Verdict: checker.Violation, Checker: "invariants", Text: "I1 does not hold."}}
+	i.Findings = []record.Reason{{Verdict: record.Violation, Checker: "invariants", Text: "I1 does not hold."}}
 	recorded, err := run.Seal(i)
 	require.Error(t, err)
 	report = judge.Verdict(t.Context(), recorded, judge.Options{}).Report
@@ -57,9 +60,9 @@ func TestTheCheckersGetTheRunsRequirements(t *testing.T) {
 	wanted := rundir.CheckOptions{
 		MinOps: 1, MinBefore: 2, AllowNoFaults: true, MaxGap: 3, Failover: 5, Restart: 6, Troubled: true, ActionLogs: true,
 		Members: []string{"n1"}, Model: "set", Isolation: "serializable", Client: "client.py",
-		Lease: &checker.LeaseBound{Drift: 4}, LeaseReads: true, Operations: []history.F{history.Read},
+		Lease: &register.LeaseBound{Drift: 4}, LeaseReads: true, Operations: []history.F{history.Read},
 		Servers:       map[history.F][]string{history.Read: {"n1"}},
-		SelfContained: true, Queue: checker.QueueGuarantee{Delivery: checker.AtLeastOnce}, Start: 7, Continued: true,
+		SelfContained: true, Queue: model.QueueGuarantee{Delivery: model.AtLeastOnce}, Start: 7, Continued: true,
 		AutoCompacts: true, ExpectedErrors: []string{"busy"}, Consistency: "stale-reads",
 	}
 	wanted.Processes.Start, wanted.Proven, wanted.StoppedCleanly = 7, []string{"snapshot"}, true
@@ -80,7 +83,7 @@ func TestMissingActionLogsAreReported(t *testing.T) {
 	i.Check.ActionLogs = true
 	report, err := sealAndCheck(t, run, i)
 	require.NoError(t, err)
-	require.Equal(t, checker.Inconclusive, report.Verdict)
+	require.Equal(t, record.Inconclusive, report.Verdict)
 	require.Contains(t, report.Reasons[0].Text, "The action logs were not checked")
 
 	i.Check.Members = []string{"n1", "n2"}
@@ -108,7 +111,7 @@ func TestALostPartOfTheHistoryIsNoOutage(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, history[:left], 0o600))
 		report, err := Check(t.Context(), run.Dir())
 		require.NoError(t, err)
-		require.Equal(t, checker.Inconclusive, report.Verdict, "%v", report.Reasons)
+		require.Equal(t, record.Inconclusive, report.Verdict, "%v", report.Reasons)
 		require.Regexp(t, `history.jsonl has lost \d+ of its \d+ lines`, report.Reasons[0].Text)
 	}
 }
@@ -119,7 +122,7 @@ func TestARunInProgressIsReportedAsRunning(t *testing.T) {
 	require.NoError(t, err)
 	report, err := Check(t.Context(), run.Dir())
 	require.NoError(t, err)
-	require.Equal(t, checker.Inconclusive, report.Verdict)
+	require.Equal(t, record.Inconclusive, report.Verdict)
 	require.NotContains(t, report.Reasons[0].Text, "is incomplete")
 	begun.Timeline.Load = time.Second
 	require.NoError(t, run.Update(begun))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/format"
 	"coup/internal/judge"
@@ -54,9 +55,9 @@ type shownLine struct {
 }
 
 // newViewer returns the timeline of a single run.
-func newViewer(dir string, info rundir.Info, evidence checker.Evidence, report checker.Report,
+func newViewer(dir string, info rundir.Info, evidence record.Evidence, report checker.Report,
 	drawing template.HTML) viewer {
-	events := EventLines(evidence, math.MinInt64, checker.Never, false)
+	events := EventLines(evidence, math.MinInt64, record.Never, false)
 	var moments []time.Duration
 	for _, f := range report.DistinctFailures {
 		if f.At > 0 {
@@ -104,7 +105,7 @@ func WriteViewer(w io.Writer, dir string) error {
 }
 
 // forDisplay returns a copy of the evidence whose texts are safe to show, and whose faults include the first start's.
-func forDisplay(e checker.Evidence) checker.Evidence {
+func forDisplay(e record.Evidence) record.Evidence {
 	e.Faults = format.Texts(slices.Concat(e.FirstStart, e.Faults), format.Readable)
 	e.FirstStart = nil
 	e.Observations = format.Texts(e.Observations, format.Readable)
@@ -112,7 +113,7 @@ func forDisplay(e checker.Evidence) checker.Evidence {
 }
 
 // endOf returns the end of a run. For one that was killed or is in progress, that is the time of its last record.
-func endOf(evidence checker.Evidence) time.Duration {
+func endOf(evidence record.Evidence) time.Duration {
 	end := evidence.Timeline.End
 	if end == 0 {
 		for _, o := range evidence.Observations {

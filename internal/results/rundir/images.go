@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/judge/imagetrial"
 	"coup/nemesis"
@@ -20,13 +21,13 @@ type ImageFailure struct {
 }
 
 // Reason returns the finding that stands for the failure.
-func (f ImageFailure) Reason() checker.Reason {
-	return checker.Reason{Verdict: f.Verdict, Checker: checker.NameCrashPoints, Text: f.Proof[0], Details: f.Proof[1:],
+func (f ImageFailure) Reason() record.Reason {
+	return record.Reason{Verdict: f.Verdict, Checker: checker.NameCrashPoints, Text: f.Proof[0], Details: f.Proof[1:],
 		At: f.At}
 }
 
 // HasReason reports whether r is the finding that stands for the failure.
-func (f ImageFailure) HasReason(r checker.Reason) bool {
+func (f ImageFailure) HasReason(r record.Reason) bool {
 	return r.Checker == checker.NameCrashPoints && r.Verdict == f.Verdict && r.At == f.At
 }
 

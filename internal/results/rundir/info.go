@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/model"
 	"coup/checker/record"
+	"coup/checker/register"
 	"coup/history"
 	"coup/internal/checker/startup"
 	"coup/internal/format"
@@ -31,13 +33,13 @@ type Info struct {
 	Server  *Program        `json:"server,omitempty"`
 	Options json.RawMessage `json:"options,omitempty"` // the effective options, including defaults
 	Fsync   string          `json:"fsync,omitempty"`   // what a node's fsync does, if it does not reach a disk
-	Plan    []checker.Plan  `json:"plan"`              // one per fault type
+	Plan    []record.Plan   `json:"plan"`              // one per fault type
 	Recipe  *Recipe         `json:"recipe,omitempty"`
-	Stalls  []checker.Span  `json:"stalls,omitempty"` // see checker.Evidence
-	Starved []checker.Span  `json:"starved,omitempty"`
-	Jumps   []checker.Jump  `json:"clock_jumps,omitempty"`
+	Stalls  []record.Span   `json:"stalls,omitempty"` // see record.Evidence
+	Starved []record.Span   `json:"starved,omitempty"`
+	Jumps   []record.Jump   `json:"clock_jumps,omitempty"`
 	Check   CheckOptions    `json:"check"`
-	Scope   checker.Scope   `json:"scope,omitzero"` // see checker.Evidence
+	Scope   record.Scope    `json:"scope,omitzero"` // see record.Evidence
 	Started time.Time       `json:"started"`
 	// Build identifies the program, the scripts and the image of real nodes. It is empty in older runs.
 	Build string `json:"build,omitempty"`
@@ -48,7 +50,7 @@ type Info struct {
 	// Window is nil unless the run is a window of a soak. It is also nil in soaks before release 0.10.0.
 	Window *Window `json:"window,omitempty"`
 	// AddedScope is what the additional clusters of a default run have tested; see Supplement.
-	AddedScope *checker.Scope `json:"added_scope,omitempty"`
+	AddedScope *record.Scope `json:"added_scope,omitempty"`
 	// RecordVersion is the version of the run's records. It is 0 in runs without incidents.
 	RecordVersion int `json:"record_version,omitempty"`
 	// Extension is the user's program that defined the workload. It is nil for a built-in workload.
@@ -59,11 +61,11 @@ type Info struct {
 	UTCOffset *int `json:"utc_offset_s,omitempty"`
 	// Clock is the wall-clock time at which the run's clock was zero. All times in the run's records are relative to
 	// it.
-	Clock    time.Time        `json:"clock,omitzero"`
-	Ended    *time.Time       `json:"ended,omitempty"` // nil if the run was killed
-	Timeline checker.Timeline `json:"timeline"`
-	Problems []string         `json:"problems,omitempty"` // harness errors
-	Findings []checker.Reason `json:"findings,omitempty"` // the runner's own findings, which no other file records
+	Clock    time.Time       `json:"clock,omitzero"`
+	Ended    *time.Time      `json:"ended,omitempty"` // nil if the run was killed
+	Timeline record.Timeline `json:"timeline"`
+	Problems []string        `json:"problems,omitempty"` // harness errors
+	Findings []record.Reason `json:"findings,omitempty"` // the runner's own findings, which no other file records
 	// SetupError is set if the run ended because its cluster never worked.
 	SetupError *startup.Facts `json:"setup_error,omitempty"`
 	// Known lists the failures that were known when the run started.
@@ -125,7 +127,7 @@ type CheckOptions struct {
 	// Consistency is what registers and sets guarantee; empty for linearizability.
 	Consistency string `json:"consistency,omitempty"`
 	// Queue is what the system's queues guarantee.
-	Queue checker.QueueGuarantee `json:"queue,omitzero"`
+	Queue model.QueueGuarantee `json:"queue,omitzero"`
 	// AutoCompacts is true if the store discards old revisions by itself.
 	AutoCompacts bool `json:"auto_compacts,omitempty"`
 	// ExpectedErrors holds parts of the internal errors that the system declares.
@@ -137,8 +139,8 @@ type CheckOptions struct {
 	// Operations are the operation types that the workload generated; empty in older records.
 	Operations []history.F `json:"operations,omitempty"`
 	// Lease is the clock assumption that the system's leases rely on. It is nil if there are no leases.
-	Lease      *checker.LeaseBound `json:"lease,omitempty"`
-	LeaseReads bool                `json:"lease_reads,omitempty"` // some reads were to be served under a lease
+	Lease      *register.LeaseBound `json:"lease,omitempty"`
+	LeaseReads bool                 `json:"lease_reads,omitempty"` // some reads were to be served under a lease
 	// Processes holds what exits and log lines are checked against.
 	Processes exits.Rules `json:"processes,omitzero"`
 	// Continued is checker.Options.Continued.
@@ -233,12 +235,12 @@ type KeptData struct {
 }
 
 // BelongsTo reports whether the data is evidence for r.
-func (k KeptData) BelongsTo(r checker.Reason) bool {
+func (k KeptData) BelongsTo(r record.Reason) bool {
 	return k.At > 0 && k.At == r.At || k.Finding == r.Text
 }
 
 // DataOf returns the paths of the data that was kept for a reason.
-func (i Info) DataOf(r checker.Reason) (paths []string) {
+func (i Info) DataOf(r record.Reason) (paths []string) {
 	for _, kept := range i.KeptData {
 		if kept.BelongsTo(r) {
 			paths = append(paths, kept.Path)

@@ -20,8 +20,8 @@ type Record struct {
 	Info         Info
 	Ops          []history.Op
 	Faults       []nemesis.Event
-	Observations []checker.Observation
-	Looks        []checker.Look
+	Observations []record.Observation
+	Looks        []record.Look
 	Incidents    []record.Incident
 	// ImageHistories has the histories of the crash images with wrong data, by the names of their files.
 	ImageHistories map[string][]history.Op
@@ -52,9 +52,9 @@ func read(dir string, info Info) Record {
 		r.Corruption = append(r.Corruption, fmt.Errorf("the faults have times, but the events in %s do not", FileHistory))
 	}
 	r.Faults = readPart[nemesis.Event](&r, FileFaults)
-	r.Observations = readPart[checker.Observation](&r, FileObservations)
+	r.Observations = readPart[record.Observation](&r, FileObservations)
 	if info.Lines[FileLooks] > 0 || isThere(filepath.Join(dir, FileLooks)) {
-		r.Looks = readPart[checker.Look](&r, FileLooks)
+		r.Looks = readPart[record.Look](&r, FileLooks)
 	}
 	if info.RecordVersion > 0 {
 		r.Incidents = readPart[record.Incident](&r, FileIncidents)

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/format"
 	"coup/nemesis"
@@ -171,7 +171,7 @@ func (r *Run) Fault(e nemesis.Event) error {
 }
 
 // Observation appends a node's status, without buffering.
-func (r *Run) Observation(o checker.Observation) error {
+func (r *Run) Observation(o record.Observation) error {
 	r.lines[FileObservations]++
 	if err := r.observations.Encode(o); err != nil {
 		return fmt.Errorf("writing the observations: %w", err)
@@ -180,7 +180,7 @@ func (r *Run) Observation(o checker.Observation) error {
 }
 
 // Look appends a read of an earlier window's data, without buffering.
-func (r *Run) Look(look checker.Look) error {
+func (r *Run) Look(look record.Look) error {
 	if r.looks == nil {
 		file, err := r.open(FileLooks)
 		if err != nil {

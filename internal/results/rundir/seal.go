@@ -14,7 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -91,7 +91,7 @@ func sealInfo(text []byte) (s Seal, err error) {
 }
 
 // AddFinding adds a finding to the record of a run that has just ended. It leaves the verdict unchanged.
-func AddFinding(dir string, finding checker.Reason) error {
+func AddFinding(dir string, finding record.Reason) error {
 	_, err := Amend(dir, func(info *Info) { info.Findings = append(info.Findings, finding) })
 	return err
 }

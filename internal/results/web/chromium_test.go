@@ -22,7 +22,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/cluster/nodelog"
@@ -191,16 +191,16 @@ func (p *tab) reachable() {
 	require.Empty(p.t, run[[]string](p, everything+`.filter(e => !came.has(e)).map(e => e.outerHTML.slice(0, 200))`))
 }
 
-// record records a run with the given number of operations in a results directory. If stale is set, some reads return
-// values that were replaced long before.
-func record(t *testing.T, results string, operations int, stale bool) string {
+// runRecord records a run with the given number of operations in a results directory. If stale is set, some reads
+// return values that were replaced long before.
+func runRecord(t *testing.T, results string, operations int, stale bool) string {
 	t.Helper()
 	const keys, clients, took = 50, 20, 5
 	ms := func(n int) time.Duration { return time.Duration(n) * time.Millisecond }
 	began := time.Now().Add(-time.Hour)
 	info := rundir.Info{
 		Name: "run", Seed: 42, Command: []string{"coup", "run"}, Environment: "netns", Started: began, Clock: began,
-		Plan:    []checker.Plan{{Fault: "kill-leader", Count: 4, KeepsQuorum: true}},
+		Plan:    []record.Plan{{Fault: "kill-leader", Count: 4, KeepsQuorum: true}},
 		Options: json.RawMessage(`{"system":"raftnode","nodes":3,"faults":["kill-leader"]}`),
 	}
 	run, err := rundir.Create(filepath.Join(results, "runs"), info)
@@ -261,7 +261,7 @@ func record(t *testing.T, results string, operations int, stale bool) string {
 			ms(at+end/12+50), nemesis.ResultHealed
 		fault.Processes = map[string]cluster.ProcessState{leader: {State: "running", PID: 7 + i}}
 		require.NoError(t, run.Fault(fault))
-		require.NoError(t, run.Observation(checker.Observation{Asked: ms(at + 200), Time: ms(at + 201),
+		require.NoError(t, run.Observation(record.Observation{Asked: ms(at + 200), Time: ms(at + 201),
 			Node: fmt.Sprint("n", (i+1)%3+1), Role: "leader", Term: uint64(i + 2)}))
 	}
 	log := filepath.Join(run.Dir(), "nodes", "n1", "node.log")
@@ -269,7 +269,7 @@ func record(t *testing.T, results string, operations int, stale bool) string {
 	require.NoError(t, os.WriteFile(log, []byte(began.Add(ms(end/2)).Format(time.RFC3339Nano)+" a line of the log\n"),
 		0o644))
 	ended := began.Add(ms(end))
-	info.Ended, info.Timeline = &ended, checker.Timeline{Load: ms(1000), Quiet: ms(end - keys - took - 1),
+	info.Ended, info.Timeline = &ended, record.Timeline{Load: ms(1000), Quiet: ms(end - keys - took - 1),
 		Final: ms(end - keys - took), End: ms(end)}
 	require.NoError(t, run.Flush())
 	require.NoError(t, run.Close())
@@ -277,7 +277,7 @@ func record(t *testing.T, results string, operations int, stale bool) string {
 	require.NoError(t, err)
 	checked, err := report.Check(t.Context(), run.Dir())
 	require.NoError(t, err)
-	require.Equal(t, map[bool]checker.Verdict{true: checker.Violation, false: checker.Pass}[stale],
+	require.Equal(t, map[bool]record.Verdict{true: record.Violation, false: record.Pass}[stale],
 		checked.Verdict, "%v", checked.Reasons)
 	name, err := filepath.Rel(filepath.Join(results, "runs"), run.Dir())
 	require.NoError(t, err)
@@ -295,10 +295,10 @@ func lengthy(t *testing.T, results string) {
 		"options":  map[string]any{"system": "hashicorp", "nodes": 5, "faults": nemesis.Names(nemesis.Every())},
 	}))
 	require.NoError(t, rundir.WriteJSON(filepath.Join(dir, "verdict.json"), map[string]any{
-		"schema": 1, "verdict": checker.Inconclusive, "took_ns": 72 * time.Hour,
+		"schema": 1, "verdict": record.Inconclusive, "took_ns": 72 * time.Hour,
 		"stats":    map[string]any{"invoked": 123456789},
 		"recovery": []map[string]any{{"fault": "all", "count": 3, "median_ns": 1234 * time.Millisecond}},
-		"reasons": []map[string]any{{"verdict": checker.Inconclusive,
+		"reasons": []map[string]any{{"verdict": record.Inconclusive,
 			"text": strings.Repeat("Too little was proven. ", 9)}},
 	}))
 }
@@ -338,7 +338,7 @@ const firstPaint = `new Promise(painted => {
 func TestPagesInChromium(t *testing.T) {
 	browser, results := chromium(t), t.TempDir()
 	const operations = 100_000
-	passed, failed := record(t, results, operations, false), record(t, results, operations, true)
+	passed, failed := runRecord(t, results, operations, false), runRecord(t, results, operations, true)
 	lengthy(t, results)
 	require.NoError(t, WriteIndex(results))
 	server := serve(t, results)
@@ -383,7 +383,7 @@ func TestPagesInChromium(t *testing.T) {
 func TestTheTimelineInChromium(t *testing.T) {
 	browser, results := chromium(t), t.TempDir()
 	server := serve(t, results)
-	page := server + "/runs/" + record(t, results, 100_000, true) + "/report.html"
+	page := server + "/runs/" + runRecord(t, results, 100_000, true) + "/report.html"
 	p := open(t, browser, views[0], page)
 	// Wait until the operations have loaded.
 	run[int](p, `(async () => { while (document.getElementById("key").hidden) await new Promise(requestAnimationFrame); return 0 })()`)
@@ -440,7 +440,7 @@ func TestALiveRunInChromium(t *testing.T) {
 			Options: json.RawMessage(`{"nodes":3,"faults":["split"]}`)}
 		under, err := rundir.Create(filepath.Join(results, "runs"), info)
 		require.NoError(t, err)
-		require.NoError(t, under.Observation(checker.Observation{Time: time.Second, Node: "n2", Role: "leader", Term: 4}))
+		require.NoError(t, under.Observation(record.Observation{Time: time.Second, Node: "n2", Role: "leader", Term: 4}))
 		require.NoError(t, under.Flush())
 		stands := func(second int) {
 			require.NoError(t, rundir.WriteJSON(filepath.Join(under.Dir(), rundir.FileLive), map[string]any{

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/results/archive"
 	"coup/internal/results/failurerecord"
@@ -29,10 +29,10 @@ var pages = template.Must(template.New("").Funcs(template.FuncMap{
 	"viewerAssets": report.ViewerAssets,
 	"day":          func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04") },
 	"class": func(verdict string) string {
-		switch checker.Verdict(verdict) {
-		case checker.Pass:
+		switch record.Verdict(verdict) {
+		case record.Pass:
 			return "good"
-		case checker.Violation, checker.Harness:
+		case record.Violation, record.Harness:
 			return "bad"
 		}
 		return "doubt"

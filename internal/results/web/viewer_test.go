@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/cluster/nodelog"
 	"coup/internal/judge"
@@ -32,16 +33,16 @@ func renderRound(t *testing.T) string {
 	const s = time.Second
 	r := judge.Result{Dir: t.TempDir(), Info: rundir.Info{Started: time.Unix(1e9, 0)}}
 	r.Report.DistinctFailures = []checker.Failure{{Title: "n1 crashed", At: 7 * s}}
-	r.Report.Reasons = []checker.Reason{{Verdict: checker.Violation, At: 4 * s, Anomaly: &checker.Anomaly{Key: "k"},
-		Proof: []checker.Operation{{From: 2 * s, To: 4 * s}}}}
+	r.Report.Reasons = []record.Reason{{Verdict: record.Violation, At: 4 * s, Anomaly: &record.Anomaly{Key: "k"},
+		Proof: []record.Operation{{From: 2 * s, To: 4 * s}}}}
 	r.Evidence.Timeline.End = 10 * s
-	r.Evidence.Observations = []checker.Observation{{Node: "n2", Role: "leader", Term: 3}}
+	r.Evidence.Observations = []record.Observation{{Node: "n2", Role: "leader", Term: 3}}
 	r.Evidence.Ops = []history.Op{{Process: 17, F: history.Read, Key: "k", Invoke: 2 * s, Return: 4 * s, Outcome: history.OK}}
-	r.Evidence.Faults = []checker.Fault{{Name: "combination", Targets: []string{"n2"}, Actions: []checker.Fault{
-		{Action: "split", Attempt: checker.Installed, Targets: []string{"n3"}, Severs: true,
-			CutAtTimes: []checker.Link{{From: "n2", To: "n3"}},
-			Cut:        []checker.Link{{From: "n3", To: "n2"}}, Begun: 2 * s, From: 2 * s, To: 6 * s, Cleared: 6 * s},
-		{Action: "kill-node", Attempt: checker.Installed, Targets: []string{"n1"}, Killed: []string{"n1"},
+	r.Evidence.Faults = []record.Fault{{Name: "combination", Targets: []string{"n2"}, Actions: []record.Fault{
+		{Action: "split", Attempt: record.Installed, Targets: []string{"n3"}, Severs: true,
+			CutAtTimes: []record.Link{{From: "n2", To: "n3"}},
+			Cut:        []record.Link{{From: "n3", To: "n2"}}, Begun: 2 * s, From: 2 * s, To: 6 * s, Cleared: 6 * s},
+		{Action: "kill-node", Attempt: record.Installed, Targets: []string{"n1"}, Killed: []string{"n1"},
 			Begun: 4 * s, From: 4 * s, To: 6 * s, Cleared: 6 * s},
 	}}}
 	log, err := nodelog.Open(filepath.Join(r.Dir, "nodes/n1"), "node.log", 2)

@@ -19,7 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/cluster/nodelog"
 	"coup/internal/results/failurerecord"
 	"coup/internal/results/rundir"
@@ -185,7 +185,7 @@ func TestTheLivePageOfASoakShowsItsLatestWindow(t *testing.T) {
 		window, err := rundir.Create(soak, rundir.Info{Name: "windows", Started: started})
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = window.Close() })
-		require.NoError(t, window.Observation(checker.Observation{Time: time.Second, Node: node, Role: "leader"}))
+		require.NoError(t, window.Observation(record.Observation{Time: time.Second, Node: node, Role: "leader"}))
 		require.NoError(t, window.Flush())
 	}
 	require.NoError(t, os.WriteFile(filepath.Join(soak, rundir.FileWindows), nil, 0o644))

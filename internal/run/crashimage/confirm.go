@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/cluster/outside"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
@@ -223,7 +223,7 @@ func (e *explorer) reviewOne(ctx context.Context, t *trial) (settled bool, err e
 		}
 	case p.excuse != "":
 		e.unconfirmed(t, imagetrial.Undecided, 0)
-	case p.outage == "" && p.reasons[0].Verdict != checker.Violation:
+	case p.outage == "" && p.reasons[0].Verdict != record.Violation:
 		refute(imagetrial.Undecided)
 	case e.signature(again) != signature:
 		refute(imagetrial.Replaced)

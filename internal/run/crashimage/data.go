@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/model"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/judge/imagetrial"
 	"coup/workload"
@@ -23,7 +25,7 @@ type dataIndex struct {
 	ops     []history.Op // by invocation
 	load    workload.Load
 	options checker.Options
-	delays  []checker.Span // see checker.SyncDelays
+	delays  []record.Span // see checker.SyncDelays
 	seed    uint64
 	returns []time.Duration // of the operations that completed, in order
 	loadMu  sync.Mutex      // a Load is not safe for concurrent use
@@ -37,11 +39,11 @@ type dataIndex struct {
 }
 
 func newDataIndex(ops []history.Op, load workload.Load, options checker.Options, seed uint64) *dataIndex {
-	options.Model = cmp.Or(options.Model, checker.Register)
-	properties := checker.PropertiesOf(options.Model)
+	options.Model = cmp.Or(options.Model, model.Register)
+	properties := model.PropertiesOf(options.Model)
 	onlyRegisters := properties.Observer != "" || properties.Versioned
 	if onlyRegisters { // watchers do not outlive the run, but the registers do
-		options.Model, options.Consistency = checker.Register, ""
+		options.Model, options.Consistency = model.Register, ""
 	}
 	d := &dataIndex{load: load, options: options, seed: seed}
 	for _, op := range ops {
@@ -59,7 +61,7 @@ func newDataIndex(ops []history.Op, load workload.Load, options checker.Options,
 	}
 	slices.Sort(d.returns)
 	d.largest = largestValues(d.ops)
-	if slices.Contains([]string{checker.Register, "set", "log", "counter", "retention", checker.Transactions},
+	if slices.Contains([]string{model.Register, "set", "log", "counter", "retention", model.Transactions},
 		options.Model) {
 		d.indexKeys()
 	}
@@ -129,7 +131,7 @@ func (d *dataIndex) at(at time.Duration) *dataCheck {
 	c := &dataCheck{index: d, at: at}
 	var older, pending []string
 	succeeded := func(i int) bool { return d.ops[i].Outcome == history.OK && d.ops[i].Return <= at }
-	if checker.PropertiesOf(d.options.Model).Leases {
+	if model.PropertiesOf(d.options.Model).Leases {
 		return nil
 	}
 	for i, seen := c.invoked()-1, map[string]bool{}; i >= 0; i-- {
@@ -181,7 +183,7 @@ func (c *dataCheck) reads(nodes []string, audit bool) workload.Final {
 		defer c.index.loadMu.Unlock()
 		return c.index.load.Final(o)
 	}
-	if o.Keys, o.FirstProcess = c.keys, c.index.process; c.index.options.Model == checker.Transactions {
+	if o.Keys, o.FirstProcess = c.keys, c.index.process; c.index.options.Model == model.Transactions {
 		_, audited := c.index.load.(interface{ Audits() })
 		o.F, o.Audit = history.Txn, audited && audit
 	}
@@ -246,11 +248,11 @@ func (c *dataCheck) check(ctx context.Context, events []history.Event, final int
 		op.Index, op.Completion = op.Index+offset, op.Completion+offset
 		ops = append(ops, op)
 	}
-	timeline := checker.Timeline{Load: ops[0].Invoke, Quiet: events[final].Time, Final: events[final].Time,
+	timeline := record.Timeline{Load: ops[0].Invoke, Quiet: events[final].Time, Final: events[final].Time,
 		End: events[len(events)-1].Time}
 	found = problem{ops: ops, data: c.settings(timeline)}
 	if found.reasons, decided = found.data.Judge(ctx, ops); len(found.reasons) > 0 && len(before) > 0 {
-		if earlier, _ := c.settings(checker.Timeline{Load: timeline.Load, End: c.at}).Judge(ctx, before); len(earlier) > 0 {
+		if earlier, _ := c.settings(record.Timeline{Load: timeline.Load, End: c.at}).Judge(ctx, before); len(earlier) > 0 {
 			return problem{}, false // the crash is not to blame, and the run's own check reports it
 		}
 	}
@@ -258,17 +260,17 @@ func (c *dataCheck) check(ctx context.Context, events []history.Event, final int
 }
 
 // untilCrash returns the parts of periods of the run that precede the crash.
-func (c *dataCheck) untilCrash(periods []checker.Span) (parts []checker.Span) {
+func (c *dataCheck) untilCrash(periods []record.Span) (parts []record.Span) {
 	for _, p := range periods {
 		if p.From <= c.at {
-			parts = append(parts, checker.Span{From: p.From, To: min(p.To, c.at+1)})
+			parts = append(parts, record.Span{From: p.From, To: min(p.To, c.at+1)})
 		}
 	}
 	return parts
 }
 
-func (c *dataCheck) settings(t checker.Timeline) *imagetrial.DataCheck {
-	o, crash := c.index.options, checker.Span{From: c.at + 1, To: c.at + 1} // just after what had completed
+func (c *dataCheck) settings(t record.Timeline) *imagetrial.DataCheck {
+	o, crash := c.index.options, record.Span{From: c.at + 1, To: c.at + 1} // just after what had completed
 	return &imagetrial.DataCheck{Model: o.Model, Isolation: o.Isolation, Consistency: o.Consistency, Queue: o.Queue,
 		LossWindows: append(c.untilCrash(o.LossWindows), crash), Stalls: c.untilCrash(c.index.delays), Timeline: t}
 }

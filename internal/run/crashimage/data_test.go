@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/model"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/nemesis"
@@ -16,7 +18,7 @@ import (
 
 // checkAfter checks one read after a crash at an instant. The history has a change of x to 1 from 1 s to 2 s, one to 2
 // from 3 s to 5 s with the given outcome, and one to 3 from 6 s to 7 s.
-func checkAfter(t *testing.T, model string, second history.Type, at time.Duration, read history.Value) bool {
+func checkAfter(t *testing.T, dataModel string, second history.Type, at time.Duration, read history.Value) bool {
 	var events []history.Event
 	add := func(op workload.Op, from, to time.Duration, outcome history.Type, result history.Value) {
 		invoked, done := op.Invocation(from*time.Second), op.Invocation(to*time.Second)
@@ -24,7 +26,7 @@ func checkAfter(t *testing.T, model string, second history.Type, at time.Duratio
 		events = append(events, invoked, done)
 	}
 	change := func(n int) workload.Op {
-		if model == checker.Transactions {
+		if dataModel == model.Transactions {
 			return workload.Op{F: history.Txn, Value: history.ListOf(
 				history.ListOf(history.Text("append"), history.Text("x"), history.Int(n)))}
 		}
@@ -35,7 +37,7 @@ func checkAfter(t *testing.T, model string, second history.Type, at time.Duratio
 	add(change(3), 6, 7, history.OK, change(3).Value)
 	ops, err := history.Ops(events)
 	require.NoError(t, err)
-	c := newDataIndex(ops, nil, checker.Options{Model: model, Isolation: "serializable"}, 1).at(at)
+	c := newDataIndex(ops, nil, checker.Options{Model: dataModel, Isolation: "serializable"}, 1).at(at)
 	op := c.reads([]string{"n1"}, true).Next(0).Op
 	if events = nil; op.F == history.Txn {
 		read = history.ListOf(history.ListOf(history.Text("r"), history.Text("x"), read))
@@ -70,8 +72,8 @@ func TestOnlyWhatWasAcknowledgedBeforeTheCrashMustSurvive(t *testing.T) {
 		for n := 1; n <= c.last; n++ {
 			elements = append(elements, history.Int(n))
 		}
-		require.Equal(t, c.valid, checkAfter(t, checker.Register, c.second, c.at, history.Int(c.last)), i)
-		require.Equal(t, c.valid, checkAfter(t, checker.Transactions, c.second, c.at, history.ListOf(elements...)), i)
+		require.Equal(t, c.valid, checkAfter(t, model.Register, c.second, c.at, history.Int(c.last)), i)
+		require.Equal(t, c.valid, checkAfter(t, model.Transactions, c.second, c.at, history.ListOf(elements...)), i)
 	}
 }
 
@@ -111,10 +113,10 @@ func TestWritesInFlightDoNotDisplaceTheLastAcknowledgedOnes(t *testing.T) {
 
 func TestADelayOfTheRunExtendsTheBoundOfALossInAnImage(t *testing.T) {
 	const s = time.Second
-	for delay, valid := range map[checker.Span]bool{{From: s, To: 20 * s}: true, {From: 0, To: s}: false,
+	for delay, valid := range map[record.Span]bool{{From: s, To: 20 * s}: true, {From: 0, To: s}: false,
 		{From: 7 * s, To: 20 * s}: false} {
 		d := newDataIndex(writesOf(t, "x", "x", "x", "x", "x", "x"), nil, checker.Options{Consistency: "unsynced-loss=1s"}, 1)
-		d.delays = []checker.Span{delay}
+		d.delays = []record.Span{delay}
 		read := workload.Op{F: history.Read, Key: "x", Process: 1}
 		invoked, done := read.Invocation(100*s), read.Invocation(101*s)
 		done.Index, done.Type, done.Value = 1, history.OK, history.Int(1)
@@ -137,5 +139,5 @@ func TestFaultsThatExcuseAFailureHaveNoImages(t *testing.T) {
 		healed.Result = nemesis.ResultHealed
 		events = append(events, e, healed)
 	}
-	require.Equal(t, []checker.Span{{From: 10, To: 35}, {From: 40, To: 45}}, Excluded(events))
+	require.Equal(t, []record.Span{{From: 10, To: 35}, {From: 40, To: 45}}, Excluded(events))
 }

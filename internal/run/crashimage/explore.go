@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/crashpoint"
 	"coup/history"
@@ -48,15 +49,15 @@ type Setup struct {
 
 	// Clock is the zero of the run's times, and must have a monotonic reading.
 	Clock    time.Time
-	Timeline checker.Timeline
-	Excluded []checker.Span // the periods that have no images; see Excluded
-	Until    time.Duration  // no later instant has images; 0 means no limit
+	Timeline record.Timeline
+	Excluded []record.Span // the periods that have no images; see Excluded
+	Until    time.Duration // no later instant has images; 0 means no limit
 	// Intact is 0 unless the run has failed. Later images may then have inherited the damage of that failure.
 	Intact time.Duration
 	Ops    []history.Op
 	Load   workload.Load
 	Check  checker.Options // the model and the guarantees of the history
-	Delays []checker.Span  // see checker.SyncDelays
+	Delays []record.Span   // see checker.SyncDelays
 	Known  []checker.KnownFailure
 	LastID int    // of the run's faults
 	Dir    string // the run's directory, which gets the images of failures

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/crashpoint"
 	"coup/cluster/netns"
@@ -157,8 +158,8 @@ func TestImagesInNamespaces(t *testing.T) {
 		r, _ := exploreStore(t, "poisoned", 1, func(c checker.CrashImages) bool { return c.Unconfirmed > 0 },
 			func(s *Setup) {
 				// While the damage is being done or repaired, a power loss may show it although a mere kill does not.
-				during := func(op history.Op) checker.Span { return checker.Span{From: op.Invoke, To: op.Return} }
-				s.Intact, s.Excluded = s.Ops[5].Invoke, []checker.Span{during(s.Ops[5]), during(s.Ops[15])}
+				during := func(op history.Op) record.Span { return record.Span{From: op.Invoke, To: op.Return} }
+				s.Intact, s.Excluded = s.Ops[5].Invoke, []record.Span{during(s.Ops[5]), during(s.Ops[15])}
 			})
 		require.Empty(t, r.Failures)
 		require.Contains(t, strings.Join(r.Notes, " "), "Only the time before the first fault")
@@ -184,7 +185,7 @@ func TestImagesInNamespaces(t *testing.T) {
 		t.Run("damage after an interrupted compaction: "+behavior, func(t *testing.T) {
 			r, _ := exploreStore(t, behavior, 1, nil, func(s *Setup) {
 				s.Only = []string{"fsync log.tmp (new 1st)"}
-				s.Excluded = []checker.Span{{From: -time.Hour, To: s.Timeline.Load}}
+				s.Excluded = []record.Span{{From: -time.Hour, To: s.Timeline.Load}}
 				if behavior == "write-is-refused" {
 					s.Formation = 10 * time.Second
 				}
@@ -197,7 +198,7 @@ func TestImagesInNamespaces(t *testing.T) {
 		t.Run("damage that shows seconds after the recovery: "+behavior, func(t *testing.T) {
 			r, _ := exploreStore(t, behavior, 1, nil, func(s *Setup) {
 				s.Only, s.Watch = []string{"fsync log.tmp (new 1st)"}, lateDamage
-				s.Excluded = []checker.Span{{From: -time.Hour, To: s.Timeline.Load}}
+				s.Excluded = []record.Span{{From: -time.Hour, To: s.Timeline.Load}}
 			})
 			require.Len(t, r.Failures, 1, r.Notes)
 			require.Contains(t, fmt.Sprint(r.Failures[0].Signature, r.Failures[0].Title, r.Failures[0].Proof), title)
@@ -206,7 +207,7 @@ func TestImagesInNamespaces(t *testing.T) {
 	t.Run("damage that shows at the next restart", func(t *testing.T) {
 		r, _ := exploreStore(t, "hides-later-writes", 1, nil, func(s *Setup) {
 			s.Only, s.Watch = []string{"fsync log.tmp (new 1st)"}, 100*time.Millisecond
-			s.Excluded = []checker.Span{{From: -time.Hour, To: s.Timeline.Load}}
+			s.Excluded = []record.Span{{From: -time.Hour, To: s.Timeline.Load}}
 		})
 		require.Len(t, r.Failures, 1, r.Notes)
 		require.Equal(t, "lost write", r.Failures[0].Signature)
@@ -215,7 +216,7 @@ func TestImagesInNamespaces(t *testing.T) {
 	t.Run("a logged crash that needs no second restart", func(t *testing.T) {
 		r, _ := exploreStore(t, "survives-a-crash", 1, nil, func(s *Setup) {
 			s.Only, s.Watch = []string{"fsync log.tmp (new 1st)"}, 100*time.Millisecond
-			s.Excluded = []checker.Span{{From: -time.Hour, To: s.Timeline.Load}}
+			s.Excluded = []record.Span{{From: -time.Hour, To: s.Timeline.Load}}
 		})
 		require.Len(t, r.Failures, 1, r.Notes)
 		require.NotContains(t, r.Failures[0].Suspects[0].Text, "second restart")

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/crashpoint"
@@ -40,7 +39,7 @@ func (e *explorer) recordOf(t *trial) imagetrial.Record {
 }
 
 // reasons returns the judgment of a trial that had a problem.
-func (e *explorer) reasons(t *trial) []checker.Reason {
+func (e *explorer) reasons(t *trial) []record.Reason {
 	if t.problem.outage == "" {
 		return t.problem.reasons
 	}
@@ -51,9 +50,9 @@ func (e *explorer) reasons(t *trial) []checker.Reason {
 func (e *explorer) signature(t *trial) string {
 	r := e.reasons(t)[0]
 	if t.problem.outage == "" {
-		r.Verdict = checker.Violation
+		r.Verdict = record.Violation
 	}
-	for _, f := range failure.Group([]checker.Reason{r}, failure.Run{Members: t.members}) {
+	for _, f := range failure.Group([]record.Reason{r}, failure.Run{Members: t.members}) {
 		return f.Signature
 	}
 	return ""

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/checker/excuses"
 	"coup/internal/faultspec"
 	"coup/internal/judge"
@@ -13,11 +13,11 @@ import (
 
 // damageRule ends a damage with the restart after a power loss, because the run itself checks that recovery.
 var damageRule = excuses.DamageRule{Refused: true,
-	Verified: func(_ string, loss checker.Fault) time.Duration { return loss.Cleared }}
+	Verified: func(_ string, loss record.Fault) time.Duration { return loss.Cleared }}
 
 // Excluded returns the periods of a run in which a correct system need not survive a power loss of all nodes, because
 // of a fault.
-func Excluded(events []nemesis.Event) (periods []checker.Span) {
+func Excluded(events []nemesis.Event) (periods []record.Span) {
 	// The verdict reports a malformed record.
 	faults, _ := judge.JoinFaults(slices.DeleteFunc(slices.Clone(events), nemesis.Event.InFirstStart))
 	damages := damageRule.Damages(faults)
@@ -25,7 +25,7 @@ func Excluded(events []nemesis.Event) (periods []checker.Span) {
 		if e.Phase != nemesis.Install || e.Result == nemesis.ResultSkipped || e.InFirstStart() {
 			continue
 		}
-		f, period := nemesis.Recorded(e), checker.Span{From: e.Start, To: healed(events, e.ID)}
+		f, period := nemesis.Recorded(e), record.Span{From: e.Start, To: healed(events, e.ID)}
 		switch files := nemesis.EffectOf(e).Files; {
 		case damageRule.MayDamage(files), f.Combines():
 			for _, d := range damages {
@@ -44,21 +44,21 @@ func Excluded(events []nemesis.Event) (periods []checker.Span) {
 	return periods
 }
 
-// healed returns when a fault was verified to be healed, or checker.Never.
+// healed returns when a fault was verified to be healed, or record.Never.
 func healed(events []nemesis.Event, id int) time.Duration {
 	for _, e := range events {
 		if e.ID == id && e.Result == nemesis.ResultHealed {
 			return e.End
 		}
 	}
-	return checker.Never
+	return record.Never
 }
 
 // usable reports whether the traces cover an instant, and no excluded period does.
 func (e *explorer) usable(at time.Time) bool {
 	since := at.Sub(e.Clock)
 	return !at.After(e.end) &&
-		!slices.ContainsFunc(e.Excluded, func(s checker.Span) bool { return s.From < since && since < s.To })
+		!slices.ContainsFunc(e.Excluded, func(s record.Span) bool { return s.From < since && since < s.To })
 }
 
 // noteExcluded tells the user if faults have left most of the recorded workload without images.

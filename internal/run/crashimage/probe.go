@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
+	"coup/checker/model"
 	"coup/history"
 	"coup/internal/checker/guarantee"
 	"coup/internal/checker/requests"
@@ -59,7 +59,7 @@ func (r *recovery) probe(ctx context.Context) (reread func()) {
 	} else if len(writes) == 0 || !p.write(ctx, writes) {
 		return nil
 	}
-	if options.Model != checker.Register { // the other checkers may expect the final reads to follow a quiet period
+	if options.Model != model.Register { // the other checkers may expect the final reads to follow a quiet period
 		lag = max(lag, catchUpTime)
 	}
 	c := r.data.including(writes)

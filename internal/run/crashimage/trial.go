@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
@@ -79,7 +78,7 @@ type service struct{ reads, writes bool }
 
 // A problem is what went wrong in a trial.
 type problem struct {
-	reasons   []checker.Reason      // for an exit or wrong data
+	reasons   []record.Reason       // for an exit or wrong data
 	incidents []record.Incident     // the exits or log lines that the reasons follow from
 	ops       []history.Op          // the history that shows wrong data
 	data      *imagetrial.DataCheck // of that history
@@ -302,7 +301,7 @@ func (r *recovery) missing(ctx context.Context) (why, node string) {
 		if !r.complete && n.ID != r.key.node {
 			continue
 		}
-		o := checker.Observation{Error: "its port is closed"}
+		o := record.Observation{Error: "its port is closed"}
 		if r.sandbox.Accepts(ctx, n.ID) { // a proxy accepts all connections
 			o = r.connection.Observe(ctx, n)
 		}
@@ -353,7 +352,7 @@ func (r *recovery) timedOut(why, node string) bool {
 		return false
 	}
 	r.problem = &problem{outage: why, node: node, busy: !r.idle(), impatient: waited < r.setup.Formation,
-		excuse: checker.Excuse(r.setup.Stalled()-r.stalled, time.Since(r.begun))}
+		excuse: record.BlameStall(r.setup.Stalled()-r.stalled, time.Since(r.begun))}
 	return true
 }
 
@@ -403,8 +402,8 @@ func (r *recovery) handle(d cluster.Death) {
 		incidents = r.exits
 	}
 	reaction := imagetrial.React(r.setup.Exits, incidents)
-	if reaction.EndsRun || reaction.Reason.Verdict == checker.Violation {
-		r.problem = &problem{reasons: []checker.Reason{reaction.Reason}, incidents: incidents}
+	if reaction.EndsRun || reaction.Reason.Verdict == record.Violation {
+		r.problem = &problem{reasons: []record.Reason{reaction.Reason}, incidents: incidents}
 	} else if reaction.Restart {
 		r.down[d.Node] = time.Now()
 	}

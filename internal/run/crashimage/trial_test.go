@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/cluster/disktrace"
 	"coup/systems"
@@ -26,10 +26,10 @@ type silentConnection struct {
 	requests int
 }
 
-func (c *silentConnection) Observe(ctx context.Context, _ cluster.Node) checker.Observation {
+func (c *silentConnection) Observe(ctx context.Context, _ cluster.Node) record.Observation {
 	c.requests++
 	<-ctx.Done()
-	return checker.Observation{Error: ctx.Err().Error()}
+	return record.Observation{Error: ctx.Err().Error()}
 }
 
 // Catches an image that takes maxAlone because its node, like etcd, does not respond until it has found its peers.

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/model"
 	"coup/history"
 )
 
@@ -25,10 +26,10 @@ func TestWritesRepeatChangesOfTheRunWithNewValues(t *testing.T) {
 		before int // the operations that precede the crash
 		want   string
 	}{
-		{checker.Register, []history.Op{write("a", 1), write("b", 1), write("c", 1), write("c", 2),
+		{model.Register, []history.Op{write("a", 1), write("b", 1), write("c", 1), write("c", 2),
 			{F: history.CAS, Key: "c", In: history.Pair{2, 7}}, write("a", 2), write("d", 4)}, 4, "c8 b2 d5 "},
-		{checker.Register, []history.Op{write("a", 1), write("b", 1)}, 0, "a2 "},
-		{checker.Transactions, []history.Op{txn(step("append", "a", 1), step("append", "g/1", 1), step("append", "a", 2)),
+		{model.Register, []history.Op{write("a", 1), write("b", 1)}, 0, "a2 "},
+		{model.Transactions, []history.Op{txn(step("append", "a", 1), step("append", "g/1", 1), step("append", "a", 2)),
 			txn(step("append", "g/2", 1))}, 2, `[["append","a",3],["append","a",4]] `},
 		{"bank", []history.Op{txn(step("add", "k/1", -5), step("add", "k/2", 5))}, 1,
 			`[["add","k/1",-5],["add","k/2",5]] `},

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/judge/imagetrial"
 	"coup/internal/run/crashimage"
@@ -28,7 +28,7 @@ type Handover struct {
 }
 
 // LiveRate returns the hits per second of a workload, or 0 if no live crashes would take the place of images.
-func (p Plan) LiveRate(events []nemesis.Event, t checker.Timeline, w Window) float64 {
+func (p Plan) LiveRate(events []nemesis.Event, t record.Timeline, w Window) float64 {
 	hits := 0
 	for _, e := range events {
 		if p.sole && w.Intact == 0 && !e.InFirstStart() {
@@ -40,7 +40,7 @@ func (p Plan) LiveRate(events []nemesis.Event, t checker.Timeline, w Window) flo
 
 // HandOver decides how much of the images' budget goes back to live crashes, and notes that in the scope. It returns
 // nil if none does. Images that were not worthwhile replace none of it, however long they took.
-func (p Plan) HandOver(result crashimage.Result, budget time.Duration, scope *checker.Scope) *Handover {
+func (p Plan) HandOver(result crashimage.Result, budget time.Duration, scope *record.Scope) *Handover {
 	h := &Handover{Duration: budget, Why: "crash images were unusable or slower than live crashes", images: result}
 	if result.Worthwhile {
 		h.Duration, h.Why = budget-result.Counts.Took, "no crash image was left to check"
@@ -56,10 +56,10 @@ func (p Plan) HandOver(result crashimage.Result, budget time.Duration, scope *ch
 
 // Follows reports whether the second run takes place. The first must have passed, so that the verdict of the second
 // applies to both. h may be nil.
-func (h *Handover) Follows(first checker.Verdict) bool { return h != nil && first == checker.Pass }
+func (h *Handover) Follows(first record.Verdict) bool { return h != nil && first == record.Pass }
 
 // Describe adds the results of the first run to the scope of the second. h may be nil.
-func (h *Handover) Describe(scope *checker.Scope) {
+func (h *Handover) Describe(scope *record.Scope) {
 	if h == nil {
 		return
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster/crashpoint"
 	"coup/internal/judge/imagetrial"
 	"coup/internal/run/crashimage"
@@ -30,11 +31,11 @@ func TestTimeThatImagesDoNotUseGoesBackToLiveCrashes(t *testing.T) {
 		"unusable": {time.Second, budget, false}, "slow": {budget, budget, false},
 		"exhausted": {budget / 4, budget * 3 / 4, true}, "worthwhile": {budget - time.Second, 0, true},
 	} {
-		run, scope := runOf(t, "crash-point", 3*time.Minute), new(checker.Scope)
+		run, scope := runOf(t, "crash-point", 3*time.Minute), new(record.Scope)
 		images := crashimage.Result{Counts: checker.CrashImages{Took: c.took}, Worthwhile: c.worthwhile}
 		h := New(run).HandOver(images, budget, scope)
-		require.False(t, h.Follows(checker.Violation), name)
-		require.Equal(t, c.live > 0, h.Follows(checker.Pass), name)
+		require.False(t, h.Follows(record.Violation), name)
+		require.Equal(t, c.live > 0, h.Follows(record.Pass), name)
 		if run.Continues = h; h != nil {
 			h.Describe(scope)
 			require.Equal(t, c.live, h.Duration, name)
@@ -48,7 +49,7 @@ func TestLiveRateCountsTheHitsOfTheWorkload(t *testing.T) {
 	hit := nemesis.Outcome{CrashPoint: &nemesis.CrashPoint{Hit: new(crashpoint.Hit)}}
 	events := []nemesis.Event{{Outcome: hit, FirstStart: true}, {Outcome: hit}, {}, {Outcome: hit}}
 	require.Equal(t, 0.5, New(runOf(t, "crash-point", time.Minute)).LiveRate(events,
-		checker.Timeline{Load: time.Second, Quiet: 5 * time.Second}, Window{}))
+		record.Timeline{Load: time.Second, Quiet: 5 * time.Second}, Window{}))
 }
 
 func TestAShortClusterSpendsTheTimeThatItsSearchOwes(t *testing.T) {

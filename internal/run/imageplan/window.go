@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/faultspec"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
@@ -15,7 +16,7 @@ import (
 // An Ending describes how the workload of a run has ended.
 type Ending struct {
 	Events    []nemesis.Event
-	Timeline  checker.Timeline
+	Timeline  record.Timeline
 	Failed    bool // the run has noticed a failure
 	Broken    bool // the cluster could not go on
 	Disturbed bool // something other than the system has ended it, or has gone wrong
@@ -55,7 +56,7 @@ func (p Plan) Window(e Ending) (w Window, ok bool) {
 		failures := e.Diagnose()
 		isNew := func(f checker.Failure) bool { return f.Known == "" }
 		if len(failures) > 0 && (p.run.After == AnyFailure || !slices.ContainsFunc(failures, isNew)) {
-			if until := onset(failures, intact, e.Timeline); until != checker.Never {
+			if until := onset(failures, intact, e.Timeline); until != record.Never {
 				return Window{until, min(intact, until)}, true
 			} else if failed {
 				return Window{e.Timeline.End, intact}, true
@@ -85,9 +86,9 @@ func mayLeaveNetworkFault(events []nemesis.Event) bool {
 }
 
 // onset returns the time of the earliest symptom or suspect in the workload, which is firstFault for a failure without
-// either. It returns checker.Never if none of the failures can have damaged the files of the workload.
-func onset(failures []checker.Failure, firstFault time.Duration, t checker.Timeline) time.Duration {
-	earliest := checker.Never
+// either. It returns record.Never if none of the failures can have damaged the files of the workload.
+func onset(failures []checker.Failure, firstFault time.Duration, t record.Timeline) time.Duration {
+	earliest := record.Never
 	for _, f := range failures {
 		times := []time.Duration{f.At}
 		for _, s := range f.Suspects {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
@@ -68,7 +69,7 @@ func (a *adaptiveTest) Heal(context.Context) nemesis.Outcome {
 	return nemesis.Outcome{Result: nemesis.ResultHealed}
 }
 
-func (a *adaptiveTest) play(t *testing.T) (checker.Evidence, checker.Report) {
+func (a *adaptiveTest) play(t *testing.T) (record.Evidence, checker.Report) {
 	trial := Trial{Options: a.options, Faults: a.faults, World: a.world}
 	evidence := trial.Play(t.Context())
 	return evidence, trial.Judge(t.Context(), evidence)
@@ -146,7 +147,7 @@ func TestClientsSlowDownOnlyUntilTheRestartAfterATornWrite(t *testing.T) {
 			}
 			return perSecond
 		}
-		i := slices.IndexFunc(evidence.Faults, func(f checker.Fault) bool { return f.Name == "torn-write" })
+		i := slices.IndexFunc(evidence.Faults, func(f record.Fault) bool { return f.Name == "torn-write" })
 		require.GreaterOrEqual(t, i, 0)
 		torn, restart := evidence.Faults[i].Begun, evidence.Faults[i+1].Begun
 		return rate(torn, restart), rate(restart, restart+time.Second)
@@ -162,7 +163,7 @@ func TestAShortAdaptiveRunPassesAndSaysWhatItMissed(t *testing.T) {
 	a := newAdaptiveTest(usualFaults...)
 	a.options.Duration = a.options.WarmUp + time.Millisecond
 	evidence, report := a.play(t)
-	require.Equal(t, checker.Pass, report.Verdict, "%v", report.Reasons)
+	require.Equal(t, record.Pass, report.Verdict, "%v", report.Reasons)
 	require.Len(t, evidence.Faults, 1)
 	require.Equal(t, "kill-leader", evidence.Faults[0].Name)
 	require.Len(t, report.Scope.Skipped, 4)
@@ -203,16 +204,16 @@ func TestAdaptiveVerdicts(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		change func(*adaptiveTest)
-		want   checker.Verdict
+		want   record.Verdict
 	}{
-		"correct":          {func(*adaptiveTest) {}, checker.Pass},
-		"slow failover":    {func(a *adaptiveTest) { a.failover = 12 * time.Second }, checker.Pass},
-		"no failover":      {func(a *adaptiveTest) { a.failover = time.Hour }, checker.Unavailable},
-		"optional skipped": {func(a *adaptiveTest) { a.outcome = only("split", nemesis.ResultSkipped) }, checker.Pass},
+		"correct":          {func(*adaptiveTest) {}, record.Pass},
+		"slow failover":    {func(a *adaptiveTest) { a.failover = 12 * time.Second }, record.Pass},
+		"no failover":      {func(a *adaptiveTest) { a.failover = time.Hour }, record.Unavailable},
+		"optional skipped": {func(a *adaptiveTest) { a.outcome = only("split", nemesis.ResultSkipped) }, record.Pass},
 		"required skipped": {func(a *adaptiveTest) { a.outcome = only("kill-leader", nemesis.ResultSkipped) },
-			checker.Inconclusive},
+			record.Inconclusive},
 		"optional unproven": {func(a *adaptiveTest) { a.outcome = only("split", nemesis.ResultIndeterminate) },
-			checker.Inconclusive},
+			record.Inconclusive},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := newAdaptiveTest(usualFaults...)
@@ -233,7 +234,7 @@ func TestAdaptiveDoesNotHideAnOutage(t *testing.T) {
 		return nemesis.ResultInstalled
 	}
 	_, report := a.play(t)
-	require.Equal(t, checker.Unavailable, report.Verdict, "%v", report.Reasons)
+	require.Equal(t, record.Unavailable, report.Verdict, "%v", report.Reasons)
 }
 
 // Catches a replay that drops or reorders faults, or that gives a slower cluster no time to recover.
@@ -245,7 +246,7 @@ func TestAdaptiveReplay(t *testing.T) {
 		a := newAdaptiveTest(usualFaults...)
 		a.options.Schedule, a.world.slow = recorded, slower
 		evidence, report := a.play(t)
-		require.Equal(t, checker.Pass, report.Verdict, "%v", report.Reasons)
+		require.Equal(t, record.Pass, report.Verdict, "%v", report.Reasons)
 		require.Len(t, evidence.Faults, len(recorded))
 		for i, f := range evidence.Faults {
 			require.Equal(t, recorded[i].Fault, f.Name)
@@ -338,7 +339,7 @@ func TestTheEssentialsComeFirstAndOutlastTheDuration(t *testing.T) {
 			a.options.EssentialsFrom, want = a.options.Duration, essentialFaults
 		}
 		evidence, report := a.play(t)
-		require.Equal(t, checker.Pass, report.Verdict, "%v", report.Reasons)
+		require.Equal(t, record.Pass, report.Verdict, "%v", report.Reasons)
 		var got []string
 		for _, f := range evidence.Faults {
 			got = append(got, f.Name)
@@ -351,11 +352,11 @@ func TestARunWithoutAnEssentialIsInconclusive(t *testing.T) {
 	for name, c := range map[string]struct {
 		from   time.Duration
 		misses int
-		want   checker.Verdict
+		want   record.Verdict
 	}{
-		"never proven":      {40 * time.Second, 1000, checker.Inconclusive},
-		"proven at a retry": {40 * time.Second, 2, checker.Pass},
-		"a short run":       {time.Minute, 1000, checker.Pass},
+		"never proven":      {40 * time.Second, 1000, record.Inconclusive},
+		"proven at a retry": {40 * time.Second, 2, record.Pass},
+		"a short run":       {time.Minute, 1000, record.Pass},
 	} {
 		a := newAdaptiveTest(essentialFaults...)
 		a.options.EssentialsFrom = c.from
@@ -367,7 +368,7 @@ func TestARunWithoutAnEssentialIsInconclusive(t *testing.T) {
 		}
 		_, report := a.play(t)
 		require.Equal(t, c.want, report.Verdict, "%s: %v", name, report.Reasons)
-		if c.want != checker.Pass {
+		if c.want != record.Pass {
 			require.Contains(t, report.Reasons[0].Text, "--faults default,-concurrent-reconfig")
 		}
 	}
@@ -388,9 +389,9 @@ func TestWaitingForAStalledDiskIsOnlyANoteUnlessProgressIsRequired(t *testing.T)
 			return nemesis.ResultInstalled
 		}
 		_, report := a.play(t)
-		want := checker.Pass
+		want := record.Pass
 		if !c.mayBlock {
-			want = checker.Unavailable
+			want = record.Unavailable
 		}
 		require.Equal(t, want, report.Verdict, "%+v: %v", c, report.Reasons)
 		noted := slices.ContainsFunc(report.Scope.Notes, func(n string) bool { return strings.Contains(n, "stalled disk") })

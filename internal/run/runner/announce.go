@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge"
 )
 
@@ -85,8 +86,8 @@ func (a *announcer) close() {
 }
 
 // announce reports the failure that one of the runner's own findings shows, if it shows one.
-func (r *running) announce(finding checker.Reason) {
+func (r *running) announce(finding record.Reason) {
 	if r.announcer != nil {
-		r.announcer.announce(judge.Failures(r.Run.FaultsSoFar(r.info), []checker.Reason{finding}))
+		r.announcer.announce(judge.Failures(r.Run.FaultsSoFar(r.info), []record.Reason{finding}))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/register"
 	"coup/history"
 	"coup/internal/results/rundir"
 )
@@ -30,7 +31,7 @@ func TestAViolationIsNamedWhileTheRunGoesOn(t *testing.T) {
 	a.Progress(Progress{Now: time.Minute})
 	require.Zero(t, a.tries, "a healthy run must not pay for checks")
 	for now := time.Minute; len(reported) == 0 && now < 24*time.Hour; now += time.Second {
-		a.Progress(Progress{Now: now, Violation: &checker.LiveViolation{}})
+		a.Progress(Progress{Now: now, Violation: &register.LiveViolation{}})
 		time.Sleep(time.Millisecond)
 	}
 	a.close()

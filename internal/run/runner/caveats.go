@@ -1,9 +1,6 @@
 package runner
 
-import (
-	"coup/checker"
-	"coup/checker/record"
-)
+import "coup/checker/record"
 
 // noteCaveats records what an environment has observed about nodes that coup has not configured, such as an address
 // that has changed, or partitions that have blocked nothing.
@@ -17,6 +14,6 @@ func (r *running) noteCaveats() {
 	warnings, gaps := c.Caveats()
 	record.Warn(&r.info.Scope, warnings...)
 	for _, gap := range gaps {
-		r.info.Findings = append(r.info.Findings, checker.Reason{Verdict: checker.Inconclusive, Checker: NameRun, Text: gap})
+		r.info.Findings = append(r.info.Findings, record.Reason{Verdict: record.Inconclusive, Checker: NameRun, Text: gap})
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"coup/checker"
+	"coup/checker/progress"
 	"coup/nemesis"
 )
 
@@ -32,7 +32,7 @@ type pendingClaim struct {
 
 func newClaims(members []string) *claims {
 	return &claims{members: slices.Clone(members), held: map[string][]nemesis.Resource{},
-		healthy: checker.Serving(members, nil)}
+		healthy: progress.Serving(members, nil)}
 }
 
 // acquire claims additional resources for a lane. On a conflict it queues the claim and returns an error that names the

@@ -3,7 +3,6 @@ package runner
 import (
 	"slices"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/checker/startup"
@@ -66,7 +65,7 @@ func (w *clientWatch) completed(_ workload.Op, done *history.Op) {
 	}
 }
 
-func (w *clientWatch) observed([]checker.Observation) {
+func (w *clientWatch) observed([]record.Observation) {
 	for i, text := range w.diagnoses() {
 		if text != "" && !w.noted[i] {
 			w.noted[i] = true

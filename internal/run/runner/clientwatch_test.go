@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/systems/inprocess"
@@ -68,7 +69,7 @@ func TestNodesThatDoNotReplicateAreNamed(t *testing.T) {
 		copies[n.ID] = inprocess.NewRegisters()
 	}
 	report, took := firstRun(t, func(op workload.Op) history.Event { return copies[op.Node].Do(t.Context(), op) })
-	require.Equal(t, checker.Violation, report.Verdict)
+	require.Equal(t, record.Violation, report.Verdict)
 	require.Contains(t, report.Reasons[0].Hint, "only the values that were written through it")
 	require.Less(t, took, 5*time.Second, "in virtual time")
 }
@@ -88,7 +89,7 @@ func TestAnErrorForMissingKeysIsNotAnOutage(t *testing.T) {
 		}
 		return done
 	})
-	require.Equal(t, checker.Harness, report.Verdict, report.Reasons)
+	require.Equal(t, record.Harness, report.Verdict, report.Reasons)
 	for _, r := range report.Reasons {
 		require.NotContains(t, r.Text, "final reads never succeeded")
 	}
@@ -114,7 +115,7 @@ func refusingWrites(delay time.Duration) func(workload.Op) history.Event {
 // Catches a whole run of faults, and minutes of final reads, on nodes that answer reads but never formed a cluster.
 func TestAClusterThatServesOnlyReadsIsASetupError(t *testing.T) {
 	report, took := firstRun(t, refusingWrites(time.Hour))
-	require.Equal(t, checker.Harness, report.Verdict, report.Reasons)
+	require.Equal(t, record.Harness, report.Verdict, report.Reasons)
 	require.Contains(t, report.Reasons[0].Text, "reads succeed, but none of")
 	require.Contains(t, report.Reasons[0].Text, "HTTP 409: not leader")
 	require.Contains(t, report.Reasons[0].Text, "omit_self")
@@ -124,5 +125,5 @@ func TestAClusterThatServesOnlyReadsIsASetupError(t *testing.T) {
 // Catches an outage, or a setup error, for nodes that answer reads before their first election is over.
 func TestTheWarmUpWaitsForTheFirstWrite(t *testing.T) {
 	report, _ := firstRun(t, refusingWrites(20*time.Second))
-	require.Equal(t, checker.Pass, report.Verdict, report.Reasons)
+	require.Equal(t, record.Pass, report.Verdict, report.Reasons)
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 )
 
 // comparisonBound is how long coup waits for nodes that have caught up to report hashes at a common position. In a log
@@ -18,8 +18,8 @@ type comparison struct {
 }
 
 // take records a round of responses, and reports whether the nodes with a hash can all be compared with the first one.
-func (c *comparison) take(round []checker.Observation) (complete bool) {
-	round = slices.DeleteFunc(slices.Clone(round), func(o checker.Observation) bool { return o.HashPosition() == 0 })
+func (c *comparison) take(round []record.Observation) (complete bool) {
+	round = slices.DeleteFunc(slices.Clone(round), func(o record.Observation) bool { return o.HashPosition() == 0 })
 	if c.positions == nil {
 		c.positions = map[string][]uint64{}
 		for _, o := range round {

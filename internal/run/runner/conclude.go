@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/format"
 	"coup/internal/judge"
@@ -37,11 +38,11 @@ func (r *running) check(killCtx context.Context, render Renderer) (Conclusion, e
 		return Conclusion{}, err
 	}
 	report := r.verdict(killCtx, render)
-	if report.Verdict == checker.Violation && r.Proven != nil {
+	if report.Verdict == record.Violation && r.Proven != nil {
 		r.Proven(Conclusion{Report: report, Dir: r.Run.Dir(), Unwritten: r.unwritten})
 	}
 	found := len(r.info.Problems) + len(r.info.Findings)
-	if report.Verdict != checker.Pass {
+	if report.Verdict != record.Pass {
 		r.collect(killCtx, true)
 		if r.info.Program != nil {
 			if err := r.Run.KeepProgram(r.info.Program); err != nil {
@@ -78,7 +79,7 @@ func (r *running) verdict(ctx context.Context, render Renderer) checker.Report {
 // publish writes the verdict and the reports of the run.
 func (r *running) publish(result judge.Result, render Renderer) error {
 	run := outcome.OfRun(result.Dir, result.Report)
-	if r.ReportOnlyFailures && (run.Verdict == checker.Pass || run.TestedTooLittle()) {
+	if r.ReportOnlyFailures && (run.Verdict == record.Pass || run.TestedTooLittle()) {
 		return nil
 	}
 	err := rundir.WriteVerdict(result.Dir, result.Report)

@@ -3,7 +3,7 @@ package runner
 import (
 	"context"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/systems"
 	"coup/workload"
@@ -32,7 +32,7 @@ func (c *renewable) renew() error {
 func (c *renewable) Client() workload.Client { return c.current.Client() }
 func (c *renewable) Close()                  { c.current.Close() }
 
-func (c *renewable) Observe(ctx context.Context, node cluster.Node) checker.Observation {
+func (c *renewable) Observe(ctx context.Context, node cluster.Node) record.Observation {
 	return c.current.Observe(ctx, node)
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/model"
 	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/history"
@@ -58,7 +59,7 @@ const probePause = time.Second
 // replicasMayLag reports whether a correct system may serve stale reads: as declared, or in transactions at a reader.
 func (l *loop) replicasMayLag() bool {
 	return l.options.guarantee().StaleReads.Allowed ||
-		l.hasReaders() && slices.Contains(checker.Does(l.options.Model()), history.Txn)
+		l.hasReaders() && slices.Contains(model.Does(l.options.Model()), history.Txn)
 }
 
 // awaitReplicas gives replicas that may serve stale reads the time to catch up, so that the final reads can be required

@@ -38,7 +38,7 @@ func TestFinalReadsFollowTheLastFailover(t *testing.T) {
 		l := newLoop(w, o, subject{nodes: w.nodes}, nil, &memoryRecorder{}, nil)
 		l.traits.Leader = false // as on endpoints, two leaders do not keep the cluster from settling
 		l.run()
-		windows := checker.LossWindows(checker.Evidence{Observations: l.monitor.roles},
+		windows := checker.LossWindows(record.Evidence{Observations: l.monitor.roles},
 			checker.Options{Consistency: o.Consistency})
 		require.Len(t, windows, 1)
 		require.Greater(t, l.timeline.Final, windows[0].To)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster/crashpoint"
 	"coup/internal/format"
 	"coup/nemesis"
@@ -148,6 +149,6 @@ func listCrashPoints(s crashpoint.Summary) (text []byte) {
 }
 
 func (r *running) noteCrashPoints(format string, args ...any) {
-	r.info.Findings = append(r.info.Findings, checker.Reason{Verdict: checker.Pass, Checker: checker.NameCrashPoints,
+	r.info.Findings = append(r.info.Findings, record.Reason{Verdict: record.Pass, Checker: checker.NameCrashPoints,
 		Text: fmt.Sprintf(format, args...)})
 }

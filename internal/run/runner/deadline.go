@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/workload"
 )
@@ -76,7 +75,7 @@ func (d deadline) drive(g workload.Generator) {
 
 // excuse describes a machine stall that may explain why the step failed, or returns "" if there was none.
 func (d deadline) excuse() string {
-	return checker.Excuse(d.loop.stalled()-d.stalledAtBegin, d.loop.world.Now()-d.begun)
+	return record.BlameStall(d.loop.stalled()-d.stalledAtBegin, d.loop.world.Now()-d.begun)
 }
 
 // miss records that the run gave up waiting for a goal. The checkers decide what that means.

@@ -10,6 +10,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/progress"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/nemesis/witness"
@@ -50,7 +51,7 @@ func TestACompareAndSetMustSwap(t *testing.T) {
 			return cas && w.keys[op.Key] == history.Value(history.Int(change[0])) && (only == "" || op.Node == only)
 		}
 		report := judged(t, w, testOptions(), (&fakeFault{name: "stop", world: w}).fault())
-		require.Equal(t, checker.Unavailable, report.Verdict, "%s: %v", only, report.Reasons)
+		require.Equal(t, record.Unavailable, report.Verdict, "%s: %v", only, report.Reasons)
 		if only == "" {
 			require.NotContains(t, report.Scope.Operations, history.CAS)
 		}
@@ -69,7 +70,7 @@ func TestAReplicaGetsTimeToCatchUp(t *testing.T) {
 			return nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{"n3"}}
 		}}
 		report := judged(t, w, o, f.fault())
-		require.Equal(t, want, report.Verdict == checker.Pass, report.Reasons)
+		require.Equal(t, want, report.Verdict == record.Pass, report.Reasons)
 		require.True(t, !want || report.Scope.ExcuseCounts["catching-up"] > 0)
 	}
 }
@@ -82,13 +83,13 @@ func TestAnImpossibleAdminResponseIsAViolation(t *testing.T) {
 		witness.Report(ctx, "n1 listed n2 twice")
 		return nil, nemesis.Skipped(context.DeadlineExceeded)
 	}
-	require.Equal(t, checker.Violation, judged(t, w, testOptions(), f).Verdict)
+	require.Equal(t, record.Violation, judged(t, w, testOptions(), f).Verdict)
 }
 
 func TestAFaultCanPauseStatusRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newRealtime(t.Context(), fakeCluster{newFakeWorld()}, time.Second, nil,
-			func(context.Context, cluster.Node) checker.Observation { return checker.Observation{} })
+			func(context.Context, cluster.Node) record.Observation { return record.Observation{} })
 		defer w.Close()
 		resume := (&laneView{Observer: &shardView{realtime: w}}).PauseStatus(t.Context())
 		observed := false

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
@@ -29,18 +28,18 @@ type writers struct {
 	of      record.Evidence          // has only the endpoints
 	changed map[string]time.Duration // by node: when the latest change that it acknowledged was invoked
 	// served holds the responses of the latest round in which a writer accepted writes.
-	served []checker.Observation
+	served []record.Observation
 }
 
 func newWriters(t cluster.Traits) writers {
 	return writers{of: record.Evidence{Endpoints: endpointsOf(t)}, changed: map[string]time.Duration{}}
 }
 
-func (w *writers) observed(round []checker.Observation) {
-	if len(w.of.Endpoints) > 0 && slices.ContainsFunc(round, func(o checker.Observation) bool {
+func (w *writers) observed(round []record.Observation) {
+	if len(w.of.Endpoints) > 0 && slices.ContainsFunc(round, func(o record.Observation) bool {
 		return o.Error == "" && !w.of.Reader(o.Node) && (o.Role == "" || o.Role == roleLeader)
 	}) {
-		w.served = slices.DeleteFunc(slices.Clone(round), func(o checker.Observation) bool { return o.Error != "" })
+		w.served = slices.DeleteFunc(slices.Clone(round), func(o record.Observation) bool { return o.Error != "" })
 	}
 }
 
@@ -63,7 +62,7 @@ func (w writers) completed(op workload.Op, done *history.Op) {
 }
 
 // retire forgets the changes of the writers that no longer accept any, so that no final read is required of them.
-func (w writers) retire(round []checker.Observation) {
+func (w writers) retire(round []record.Observation) {
 	for _, o := range round {
 		if o.Error != "" || o.Role != "" && o.Role != roleLeader {
 			delete(w.changed, o.Node)
@@ -75,18 +74,18 @@ func (w writers) retire(round []checker.Observation) {
 func (l *loop) hasReaders() bool { return slices.ContainsFunc(l.nodes, l.writers.of.Reader) }
 
 // required returns the responses of a round without those of the writers that another one stands in for.
-func (w writers) required(round []checker.Observation) []checker.Observation {
-	retired := func(o checker.Observation) bool {
+func (w writers) required(round []record.Observation) []record.Observation {
+	retired := func(o record.Observation) bool {
 		return w.of.Replaceable(o.Node) && (o.Error != "" || o.Role != "" && o.Role != roleLeader)
 	}
-	if !slices.ContainsFunc(round, func(o checker.Observation) bool { return w.of.Replaceable(o.Node) && !retired(o) }) {
+	if !slices.ContainsFunc(round, func(o record.Observation) bool { return w.of.Replaceable(o.Node) && !retired(o) }) {
 		return round
 	}
 	return slices.DeleteFunc(slices.Clone(round), retired)
 }
 
 // inUse returns the nodes without the writers that neither lead nor have acknowledged a change since a given time.
-func (w writers) inUse(nodes []string, round []checker.Observation, since time.Duration) []string {
+func (w writers) inUse(nodes []string, round []record.Observation, since time.Duration) []string {
 	idle := func(node string) bool {
 		return w.of.Replaceable(node) && w.changed[node] < since && !slices.Contains(leaders(round), node)
 	}

@@ -9,7 +9,7 @@ import (
 	"path"
 	"path/filepath"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/results/rundir"
 )
 
@@ -28,10 +28,10 @@ type dataKeeper interface {
 
 // keepStartData preserves the data with which a node began the start that failed, as evidence for a finding. If there
 // is no such copy and erasing is true, because the disks are about to be emptied, it preserves the present data.
-func (r *running) keepStartData(ctx context.Context, node string, finding checker.Reason, erasing bool) {
+func (r *running) keepStartData(ctx context.Context, node string, finding record.Reason, erasing bool) {
 	keeper, ok := r.cluster.(dataKeeper)
 	if !ok || ctx.Err() != nil || len(r.info.KeptData) >= maxKeptCopies ||
-		finding.Verdict != checker.Violation && finding.Verdict != checker.Unavailable {
+		finding.Verdict != record.Violation && finding.Verdict != record.Unavailable {
 		return
 	}
 	name := r.unusedPath(node, "data-before-start")

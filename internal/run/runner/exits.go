@@ -108,7 +108,7 @@ func (l *loop) handleExits(unexpected []cluster.Death) {
 			l.announce(reaction.Reason)
 		case reaction.Restart:
 			l.injector.restartLater(death.Node, l.exits.selfExits)
-		case l.live.stops && death.Permit == "" && reaction.Reason.Verdict == checker.Violation:
+		case l.live.stops && death.Permit == "" && reaction.Reason.Verdict == record.Violation:
 			l.live.report(death.Node + " crashed")
 		}
 	}
@@ -122,7 +122,7 @@ func (l *loop) recordExit(d cluster.Death) {
 		i.Exit.Followed = followed
 	}
 	l.exits.responses.await(d.Node, i.At, false)
-	if latest := l.exits.responses.before(d.Node, checker.Never); latest > max(i.At, 0) {
+	if latest := l.exits.responses.before(d.Node, record.Never); latest > max(i.At, 0) {
 		l.responded(d.Node, latest)
 	}
 	l.recordIncident(i)
@@ -137,9 +137,9 @@ func (l *loop) onClock(at time.Time) time.Duration {
 }
 
 // evidence returns the part of the record so far that the judge of exits reads.
-func (l *loop) evidence() checker.Evidence {
+func (l *loop) evidence() record.Evidence {
 	faults, _ := judge.JoinFaults(l.exits.faultEvents) // the verdict reports a malformed record
-	return checker.Evidence{Faults: faults, Incidents: l.exits.incidents, Timeline: l.timeline}
+	return record.Evidence{Faults: faults, Incidents: l.exits.incidents, Timeline: l.timeline}
 }
 
 // recordLastExits records the exits that were reported after the loop had ended, and returns their number. It ignores
@@ -189,7 +189,7 @@ func (r *running) followUpExits(ctx context.Context) (refused error) {
 }
 
 // isExit reports whether a reason is about an exit that was seen.
-func isExit(r checker.Reason) bool {
+func isExit(r record.Reason) bool {
 	return r.Anomaly != nil && r.Anomaly.Crash != nil && r.Anomaly.Crash.Status != "" &&
 		r.Anomaly.Kind != record.AnomalyLoggedCrash
 }

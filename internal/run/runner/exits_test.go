@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/judge/exits"
@@ -23,7 +22,7 @@ func exitsOf(l *loop) []record.Incident {
 	return slices.DeleteFunc(slices.Clone(l.exits.incidents), func(i record.Incident) bool { return i.Exit == nil })
 }
 
-func exitReasons(l *loop) []checker.Reason { return l.exits.rules.Judge(l.evidence()).Reasons }
+func exitReasons(l *loop) []record.Reason { return l.exits.rules.Judge(l.evidence()).Reasons }
 
 // Catches a node that failed to start but counts as having served, because its next process responded before the exit
 // was noticed, and a list of responses that grows with the run.
@@ -36,13 +35,13 @@ func TestResponsesCountOnlyForTheirOwnProcess(t *testing.T) {
 		require.Less(t, len(l.exits.responses["n1"].sent), 3000)
 	}
 	require.Equal(t, 49990*time.Millisecond, l.exits.responses.before("n1", 52*time.Second))
-	require.Zero(t, l.exits.responses.before("n2", checker.Never))
+	require.Zero(t, l.exits.responses.before("n2", record.Never))
 	require.Len(t, l.exits.incidents, 1)
 }
 
 // Catches a run that gives up on a node after one failed start, and one that retries forever.
 func TestANodeThatDoesNotStartIsTriedAgain(t *testing.T) {
-	for fails, verdict := range map[int]checker.Verdict{1: checker.Inconclusive, 100: checker.Violation} {
+	for fails, verdict := range map[int]record.Verdict{1: record.Inconclusive, 100: record.Violation} {
 		w := newFakeWorld()
 		w.failed, w.fails = "n3", fails
 		w.events = map[time.Duration]func(){5 * time.Second: func() {
@@ -114,7 +113,7 @@ func TestALeaderThatExitsTooEarlyHasCrashed(t *testing.T) {
 	require.Len(t, exitsOf(l), 1)
 	require.Zero(t, l.exits.selfExits)
 	found := exitReasons(l)[0]
-	require.Equal(t, checker.Violation, found.Verdict)
+	require.Equal(t, record.Violation, found.Verdict)
 	require.Equal(t, record.AnomalyEarlyExit, found.Anomaly.Kind)
 }
 

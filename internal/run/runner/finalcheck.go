@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/progress"
 	"coup/internal/format"
 	"coup/internal/run/health"
 	"coup/workload"
@@ -123,13 +123,13 @@ func (l *loop) checkResumption(load workload.Load) {
 		l.startProbeAtMembers()
 	}
 	begun := l.begin(stepResume)
-	var missing []checker.Lack
+	var missing []progress.Lack
 	l.await(func() obligation {
 		missing = l.missing()
 		return resumption(missing)
 	}, func(owed obligation, _ deadline) {
 		nodes := owed.nodes
-		if slices.ContainsFunc(missing, func(lack checker.Lack) bool { return lack.Node == "" }) {
+		if slices.ContainsFunc(missing, func(lack progress.Lack) bool { return lack.Node == "" }) {
 			nodes = l.nodes
 		}
 		load.Ask(nodes)
@@ -146,7 +146,7 @@ func (l *loop) checkResumption(load workload.Load) {
 
 // resumption returns the obligation to make up for some lacks. Each success makes it a new one, so that slow progress
 // extends its limit.
-func resumption(missing []checker.Lack) obligation {
+func resumption(missing []progress.Lack) obligation {
 	if len(missing) == 0 {
 		return obligation{}
 	}

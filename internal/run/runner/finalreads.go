@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
 	"coup/checker/progress"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/format"
 	"coup/workload"
@@ -17,12 +17,12 @@ type Rereader interface {
 	// Begin reports when the run's clock was zero.
 	Begin(clock time.Time)
 	// Compare is called with each completion in the run's history. If that contradicts an earlier run, it returns both.
-	Compare(done history.Event) (conflict checker.Look, found bool)
+	Compare(done history.Event) (conflict record.Look, found bool)
 	// Watch wraps the run's final reads.
 	Watch(final workload.Final) workload.Final
 	// Reread is called after all final reads have succeeded. It returns the reads of earlier data, or nil if none are
 	// due. They pass each result to found.
-	Reread(o workload.FinalReadOptions, found func(checker.Look)) workload.Final
+	Reread(o workload.FinalReadOptions, found func(record.Look)) workload.Final
 }
 
 // unrecorded marks reads that are kept out of the run's history, which does not contain the writes that they observe.
@@ -69,7 +69,7 @@ func (l *loop) compareWithEarlier(done history.Event) {
 	}
 }
 
-func (l *loop) recordLook(look checker.Look) {
+func (l *loop) recordLook(look record.Look) {
 	if err := l.recorder.Look(look); err != nil {
 		l.problem("The reads of earlier windows could not be recorded: %v.", err)
 	}

@@ -81,7 +81,7 @@ func (r *running) crashFirstStarts(ctx context.Context, world *realtime, l *loop
 	s := &firstStarts{running: r, world: world, scene: nemesis.Scene{Cluster: r.cluster, View: world}}
 	if l.showingHint(func() error { return s.scene.AwaitCluster(ctx, 0) }) != nil {
 		if len(r.crash.firstStart) > 0 {
-			s.fail(checker.Inconclusive, "The first start was not tested, because the cluster did not form by itself in time.")
+			s.fail(record.Inconclusive, "The first start was not tested, because the cluster did not form by itself in time.")
 		}
 		return true // the loop explains what is wrong
 	}
@@ -95,7 +95,7 @@ func (r *running) crashFirstStarts(ctx context.Context, world *realtime, l *loop
 		}
 		switch {
 		case err != nil && (only || r.crash.replayed != nil):
-			s.fail(checker.Inconclusive, "%s could not act during the first start: %v.", f.Name, err)
+			s.fail(record.Inconclusive, "%s could not act during the first start: %v.", f.Name, err)
 		case err != nil:
 			r.noteCrashPoints("The crash points of the first start were not searched: %v.", err)
 		case !s.run(ctx, f):
@@ -105,8 +105,8 @@ func (r *running) crashFirstStarts(ctx context.Context, world *realtime, l *loop
 	return true
 }
 
-func (s *firstStarts) fail(verdict checker.Verdict, format string, args ...any) {
-	s.info.Findings = append(s.info.Findings, checker.Reason{Verdict: verdict, Checker: checker.NameCrashPoints,
+func (s *firstStarts) fail(verdict record.Verdict, format string, args ...any) {
+	s.info.Findings = append(s.info.Findings, record.Reason{Verdict: verdict, Checker: checker.NameCrashPoints,
 		Text: fmt.Sprintf(format, args...)})
 }
 
@@ -183,7 +183,7 @@ func (s *firstStarts) run(ctx context.Context, f nemesis.Fault) (healthy bool) {
 		state = StepFailed
 	case ctx.Err() != nil:
 	case hits == 0 && only || misses == firstStartMisses && s.crash.replayed != nil:
-		s.fail(checker.Inconclusive, "%s never happened: %s.", f.Name, skipped)
+		s.fail(record.Inconclusive, "%s never happened: %s.", f.Name, skipped)
 	}
 	s.Observer.Step(Step{Name: step, Detail: format.Of(hits, "start"), State: state, Took: s.world.Now() - begun})
 	reproduced := failures > 0 && s.Options.Reproduce && len(s.Options.Schedule) == 0 // the workload would add nothing
@@ -243,7 +243,7 @@ func (s *firstStarts) explain(ctx context.Context, incident record.Incident, hit
 	}
 	round := slices.DeleteFunc(slices.Clone(s.loop.exits.incidents),
 		func(i record.Incident) bool { return i.Exit == nil || i.At < incident.Since })
-	found := s.loop.exits.rules.Judge(checker.Evidence{Incidents: append(round, incident)}).Reasons[0]
+	found := s.loop.exits.rules.Judge(record.Evidence{Incidents: append(round, incident)}).Reasons[0]
 	for _, node := range names(s.cluster) {
 		if slices.ContainsFunc(round, func(i record.Incident) bool { return i.Node == node }) ||
 			slices.ContainsFunc(hits, func(c *nemesis.CrashPoint) bool { return c.Node == node }) {
@@ -256,7 +256,7 @@ func (s *firstStarts) explain(ctx context.Context, incident record.Incident, hit
 	s.loop.recordIncident(incident)
 	s.running.announce(found)
 	// A replay may be looking for a failure of the workload.
-	if found.Verdict != checker.Inconclusive && s.Options.StopAtViolation && !s.Options.Reproduce {
+	if found.Verdict != record.Inconclusive && s.Options.StopAtViolation && !s.Options.Reproduce {
 		s.loop.live.report("the cluster did not survive a crash in its first start")
 	}
 	return !s.loop.live.stopped()

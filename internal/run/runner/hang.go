@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/judge"
 	"coup/nemesis"
@@ -75,7 +76,7 @@ func (r *running) provesOutage(ctx context.Context, l *loop, world *realtime) bo
 	now := l.world.Now()
 	report, err := judge.IfStopped(ctx, r.Run.Dir(), now, stalls, l.starvation.expected(now))
 	return err == nil && slices.ContainsFunc(report.DistinctFailures, func(f checker.Failure) bool {
-		return f.Verdict == checker.Unavailable && f.Known == ""
+		return f.Verdict == record.Unavailable && f.Known == ""
 	})
 }
 

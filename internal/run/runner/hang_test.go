@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/systems/inprocess"
@@ -63,14 +64,14 @@ func TestAHangGetsItsVerdictWithin45Seconds(t *testing.T) {
 		duration, lasts time.Duration
 		readsWork       bool
 		known           []checker.KnownFailure
-		want            checker.Verdict
+		want            record.Verdict
 		stops           bool
 	}{
-		"all requests":            {duration: long, lasts: time.Hour, want: checker.Unavailable, stops: true},
-		"changes":                 {duration: long, lasts: time.Hour, readsWork: true, want: checker.Unavailable, stops: true},
-		"just before the limit":   {duration: onset + 19*time.Second, lasts: time.Hour, want: checker.Unavailable, stops: true},
-		"within the outage limit": {duration: long, lasts: 18 * time.Second, want: checker.Pass},
-		"a known failure": {duration: long, lasts: 30 * time.Second, want: checker.Unavailable,
+		"all requests":            {duration: long, lasts: time.Hour, want: record.Unavailable, stops: true},
+		"changes":                 {duration: long, lasts: time.Hour, readsWork: true, want: record.Unavailable, stops: true},
+		"just before the limit":   {duration: onset + 19*time.Second, lasts: time.Hour, want: record.Unavailable, stops: true},
+		"within the outage limit": {duration: long, lasts: 18 * time.Second, want: record.Pass},
+		"a known failure": {duration: long, lasts: 30 * time.Second, want: record.Unavailable,
 			known: []checker.KnownFailure{{Signature: "outage", Link: "https://example.com/1"}}},
 	} {
 		t.Run(name, func(t *testing.T) {

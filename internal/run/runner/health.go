@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/model"
 	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/history"
@@ -54,7 +55,7 @@ type healthWait struct {
 
 func (p *prober) completed(request workload.Op, done *history.Op) { p.Observe(request, *done) }
 
-func (p *prober) observed(round []checker.Observation) {
+func (p *prober) observed(round []record.Observation) {
 	for _, o := range round {
 		if o.Error == "" {
 			p.Responded(o.Node, o.Asked)
@@ -113,7 +114,7 @@ func (l *loop) startProbe(load workload.Load) {
 	_, simulated := l.world.(Simulation)
 	l.probe.Follow(load)
 	l.probe.beside = !simulated
-	l.probe.throttles = !checker.PropertiesOf(l.options.Model()).Leases
+	l.probe.throttles = !model.PropertiesOf(l.options.Model()).Leases
 	if simulated { // only the probe's own requests could meet these
 		l.probe.Waive(health.BeReliable)
 		l.probe.Waive(health.Accept)

@@ -11,6 +11,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/progress"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/checker/requests"
@@ -24,30 +25,30 @@ func TestRefusedRequestsAreRepeated(t *testing.T) {
 	third := func(op workload.Op) bool { return op.F != history.Read && op.Key[len(op.Key)-1]%3 == 0 }
 	for name, c := range map[string]struct {
 		refuses func(w *fakeWorld, op workload.Op) bool
-		want    checker.Verdict
+		want    record.Verdict
 		reason  string
 	}{
-		"now and then": {func(w *fakeWorld, _ workload.Op) bool { return w.submitted%7 == 0 }, checker.Pass, ""},
+		"now and then": {func(w *fakeWorld, _ workload.Op) bool { return w.submitted%7 == 0 }, record.Pass, ""},
 		"for a while": {func(w *fakeWorld, op workload.Op) bool { return third(op) && w.now < 15*time.Second },
-			checker.Pass, ""},
-		"a third of keys": {func(_ *fakeWorld, op workload.Op) bool { return third(op) }, checker.Unavailable,
+			record.Pass, ""},
+		"a third of keys": {func(_ *fakeWorld, op workload.Op) bool { return third(op) }, record.Unavailable,
 			"other requests did"},
 		"one retired key": {func(_ *fakeWorld, op workload.Op) bool { return op.F == history.Write && op.Key == "k2" },
-			checker.Unavailable, "No write of k2 succeeded"},
+			record.Unavailable, "No write of k2 succeeded"},
 		"only swaps": {func(w *fakeWorld, op workload.Op) bool {
 			change, is := op.Value.(history.Pair)
 			return is && third(op) && w.keys[op.Key] == history.Value(history.Int(change[0]))
-		}, checker.Unavailable, "No cas of k"},
+		}, record.Unavailable, "No cas of k"},
 		"certain values": {func(_ *fakeWorld, op workload.Op) bool {
 			value, is := op.Value.(history.Int)
 			return is && value%7 == 0
-		}, checker.Inconclusive, "No write with the value"},
+		}, record.Inconclusive, "No write with the value"},
 		"swaps to certain values": {func(_ *fakeWorld, op workload.Op) bool {
 			change, is := op.Value.(history.Pair)
 			return is && change[1]%7 == 0
-		}, checker.Inconclusive, "No cas with the value"},
+		}, record.Inconclusive, "No cas with the value"},
 		"keys at one node": {func(_ *fakeWorld, op workload.Op) bool { return third(op) && op.Node == "n2" },
-			checker.Unavailable, " at n2 succeeded"},
+			record.Unavailable, " at n2 succeeded"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, o := newFakeWorld(), testOptions()

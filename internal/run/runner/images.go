@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/crashpoint"
 	"coup/internal/cluster/disktrace"
@@ -186,7 +187,7 @@ func (r *running) crashImages(ctx context.Context) {
 		r.info.Findings = append(r.info.Findings, rundir.ImageFailure(f).Reason())
 	}
 	if ctx.Err() != nil {
-		r.find(checker.Inconclusive, "Interrupted while crash images were being checked.")
+		r.find(record.Inconclusive, "Interrupted while crash images were being checked.")
 	}
 	r.info.Scope.CrashImages, r.info.ImageSuspects = &result.Counts, result.Suspects
 	r.info.Scope.Note(result.Notes...)
@@ -229,9 +230,9 @@ func (r *running) imageSetup(l *loop) (crashimage.Setup, error) {
 		s.LastID = max(s.LastID, e.ID)
 	}
 	if !r.images.FirstStart || traits.Formation {
-		s.Excluded = append(s.Excluded, checker.Span{From: math.MinInt64, To: l.timeline.Load})
+		s.Excluded = append(s.Excluded, record.Span{From: math.MinInt64, To: l.timeline.Load})
 	} else if l.timeline.Formed > 0 { // those clusters had crashes of their own
-		s.Excluded = append(s.Excluded, checker.Span{From: r.images.formed, To: l.timeline.Formed})
+		s.Excluded = append(s.Excluded, record.Span{From: r.images.formed, To: l.timeline.Formed})
 	}
 	settings := r.Options.Settings()
 	settings.Clients, settings.Readers = 1, 0

@@ -66,7 +66,7 @@ func TestAFailedSearchChecksTheImagesBeforeItsFirstFault(t *testing.T) {
 	other, _ := nemesis.Find("kill-all")
 	sole, stopping := imageSetupFor(t, time.Hour, ""), imageSetupFor(t, time.Hour, "")
 	stopping.Options.StopAtViolation = true
-	ended, outage := checker.Timeline{Final: time.Minute}, []string{"Reads fail."}
+	ended, outage := record.Timeline{Final: time.Minute}, []string{"Reads fail."}
 	for name, c := range map[string]struct {
 		setup Setup
 		loop  *loop
@@ -117,7 +117,7 @@ func TestImagesAfterAFailureThatMustHideNoOther(t *testing.T) {
 		"has had its images":    {after: imageplan.NoFailure, failures: failures{known}},
 		"at an unknown time":    {after: always, failures: failures{known, {}}, want: upTo(firstFault, firstFault)},
 		"before any fault":      {after: always, failures: failures{{At: 5}}, want: upTo(5, 5)},
-		"unnoticed by the loop": {failures: failures{known}, loop: &loop{timeline: checker.Timeline{Final: 1}}, want: usual},
+		"unnoticed by the loop": {failures: failures{known}, loop: &loop{timeline: record.Timeline{Final: 1}}, want: usual},
 		"harmless": {after: always, failures: failures{{Kind: record.AnomalyWatchGap, At: 5}, known},
 			want: usual},
 		"harness error":     {failures: failures{known}, loop: &loop{problems: []string{"The client exited."}}},

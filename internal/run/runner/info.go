@@ -11,6 +11,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/checker/register"
 	"coup/cluster"
 	"coup/internal/results/rundir"
 	"coup/internal/systems/findings"
@@ -43,7 +44,7 @@ func (s Setup) Info(now time.Time) (rundir.Info, error) {
 		return rundir.Info{}, fmt.Errorf("encode the options: %w", err)
 	}
 	versions := map[string]string{"go": runtime.Version(), "coup": s.Version}
-	var lease *checker.LeaseBound
+	var lease *register.LeaseBound
 	var program, server *rundir.Program
 	if s.Simulate != nil {
 		versions["raftnode"] = s.Version // simulated nodes are part of this program

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"coup/checker"
+	"coup/checker/model"
 	"coup/cluster"
 	"coup/cluster/packet"
 	"coup/history"
@@ -107,7 +107,7 @@ func (r *running) readsOn(ctx context.Context, id string, port uint16) bool {
 	}
 	defer connection.Close()
 	read := workload.Op{F: history.Read, Key: "k0", Node: id}
-	if slices.Contains(checker.Does(r.Options.Model()), history.Txn) {
+	if slices.Contains(model.Does(r.Options.Model()), history.Txn) {
 		read.F, read.Value = history.Txn, history.ListOf(history.ListOf(history.Text("r"), history.Text(read.Key), nil))
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)

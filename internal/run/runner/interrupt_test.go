@@ -8,13 +8,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/nemesis"
 )
 
 // Catches a cluster that is blamed for final reads that an interrupt kept the clients from sending.
 func TestAnInterruptAfterTheWorkloadIsInconclusive(t *testing.T) {
 	// run interrupts the run at the given time, unless that is 0. The cluster refuses requests from downFrom on.
-	run := func(at, downFrom time.Duration) (checker.Report, checker.Timeline) {
+	run := func(at, downFrom time.Duration) (checker.Report, record.Timeline) {
 		ctx, interrupt := context.WithCancel(t.Context())
 		defer interrupt()
 		w := &fakeSimulation{fakeWorld: newFakeWorld()}
@@ -27,15 +28,15 @@ func TestAnInterruptAfterTheWorkloadIsInconclusive(t *testing.T) {
 		evidence := trial.Play(ctx)
 		return trial.Judge(t.Context(), evidence), evidence.Timeline
 	}
-	report, whole := run(0, checker.Never)
-	require.Equal(t, checker.Pass, report.Verdict, "%v", report.Reasons)
+	report, whole := run(0, record.Never)
+	require.Equal(t, record.Pass, report.Verdict, "%v", report.Reasons)
 	for _, c := range []struct{ at, downFrom time.Duration }{
-		{whole.Again + time.Microsecond, checker.Never},
-		{whole.Final + time.Microsecond, checker.Never},
+		{whole.Again + time.Microsecond, record.Never},
+		{whole.Final + time.Microsecond, record.Never},
 		{whole.Again + time.Second, whole.Quiet}, // the cluster had only a second to recover
 	} {
 		report, timeline := run(c.at, c.downFrom)
 		require.Equal(t, whole.Quiet, timeline.Quiet)
-		require.Equal(t, checker.Inconclusive, report.Verdict, "%v", report.Reasons)
+		require.Equal(t, record.Inconclusive, report.Verdict, "%v", report.Reasons)
 	}
 }

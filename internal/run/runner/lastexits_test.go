@@ -7,7 +7,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
 	"coup/checker/record"
 )
 
@@ -17,7 +16,7 @@ func TestTheRunWaitsForTheExitOfANodeThatFellSilent(t *testing.T) {
 		r.loop, l.monitor, l.timeline.Final = l, newMonitor(), 1
 		l.exits.responses = responses{"n1": {sent: []time.Duration{time.Second}}}
 		wait := func(status string) time.Duration {
-			r.clock, l.monitor.last["n1"] = time.Now(), checker.Observation{Error: status}
+			r.clock, l.monitor.last["n1"] = time.Now(), record.Observation{Error: status}
 			r.awaitLastExits(t.Context())
 			return time.Since(r.clock)
 		}

@@ -9,7 +9,10 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/model"
+	"coup/checker/raftstate"
 	"coup/checker/record"
+	"coup/checker/register"
 	"coup/checker/txn"
 	"coup/history"
 	"coup/internal/faultspec"
@@ -27,7 +30,7 @@ type liveCheck struct {
 	stops   bool                 // the run ends at the first violation
 	ignored []record.AnomalyKind // see Options.Tolerated
 	events  *checker.Live
-	store   *checker.StoreRevisions
+	store   *raftstate.StoreRevisions
 	recheck *recheck
 	// wantsRecheck is true if the algorithms for single events do not find everything that is needed.
 	wantsRecheck bool
@@ -41,13 +44,13 @@ func newLiveCheck(o Options, observed bool) liveCheck {
 	if !observed && !o.StopAtViolation {
 		return liveCheck{}
 	}
-	c := liveCheck{stops: o.StopAtViolation, ignored: o.Tolerated, store: &checker.StoreRevisions{SkipLeases: true}}
+	c := liveCheck{stops: o.StopAtViolation, ignored: o.Tolerated, store: &raftstate.StoreRevisions{SkipLeases: true}}
 	if o.guarantee().Weak() {
 		c.store = nil
 	} else if workload.TraitsOf(o.Workload).PlainRegisters {
 		c.events = checker.NewLive()
 		c.events.SkipLeases = true
-	} else if o.Model() == checker.Transactions {
+	} else if o.Model() == model.Transactions {
 		c.events = checker.NewLive()
 		c.events.Isolation = cmp.Or(o.Isolation, txn.Strictest)
 	}
@@ -56,7 +59,7 @@ func newLiveCheck(o Options, observed bool) liveCheck {
 }
 
 // A checkTask is a check that may run on any goroutine, because it has copied the state that it needs.
-type checkTask func() []checker.Reason
+type checkTask func() []record.Reason
 
 // watch enables rechecks of a run's directory until stop is called. virtual means that the run's time does not pass
 // during a check.
@@ -69,18 +72,18 @@ func (c *liveCheck) watch(run *rundir.Run, virtual bool) (stop func()) {
 	diagnose := judge.Follow(run.Dir())
 	c.recheck = &recheck{virtual: virtual, urgent: c.stops, prepare: func() checkTask {
 		_ = run.Flush() // the loop and the final check report a record that cannot be written or read
-		return func() []checker.Reason {
+		return func() []record.Reason {
 			result, _ := diagnose(ctx)
-			return slices.DeleteFunc(result.Reasons, func(r checker.Reason) bool { return hasOnly(r, ignored) })
+			return slices.DeleteFunc(result.Reasons, func(r record.Reason) bool { return hasOnly(r, ignored) })
 		}
 	}}
 	return cancel
 }
 
 // hasOnly reports whether all anomalies for which a reason stands are of the given kinds.
-func hasOnly(r checker.Reason, kinds []record.AnomalyKind) bool {
+func hasOnly(r record.Reason, kinds []record.AnomalyKind) bool {
 	if r.More > 0 {
-		other := func(omitted checker.Reason) bool { return !hasOnly(omitted, kinds) }
+		other := func(omitted record.Reason) bool { return !hasOnly(omitted, kinds) }
 		return r.More == len(r.Omitted) && !slices.ContainsFunc(r.Omitted, other)
 	}
 	return r.Anomaly != nil && slices.Contains(kinds, r.Anomaly.Kind)
@@ -129,7 +132,7 @@ func (c *liveCheck) describe(p *Progress) {
 		r := c.recheck.confirmed
 		if r != nil && (r.Checker == checker.NameObjects || r.Checker == checker.NameLinearizability ||
 			r.Checker == checker.NameConsistency) {
-			p.Violation = &checker.LiveViolation{At: cmp.Or(r.At, p.Judged), Text: r.Text}
+			p.Violation = &register.LiveViolation{At: cmp.Or(r.At, p.Judged), Text: r.Text}
 		}
 	}
 	if c.store != nil {
@@ -156,24 +159,24 @@ type recheck struct {
 	virtual bool
 	urgent  bool // the run stops at a violation
 
-	next      time.Duration         // when the next check may begin
-	began     time.Duration         // when the latest check began
-	running   chan []checker.Reason // gets the result of the check in progress; nil if there is none
-	checked   time.Duration         // time up to which the record has been checked
-	suspected []checker.Reason      // the violations of the latest complete check
-	awaited   []record.Injection    // the faults that were being injected when they were found
-	confirmed *checker.Reason
+	next      time.Duration        // when the next check may begin
+	began     time.Duration        // when the latest check began
+	running   chan []record.Reason // gets the result of the check in progress; nil if there is none
+	checked   time.Duration        // time up to which the record has been checked
+	suspected []record.Reason      // the violations of the latest complete check
+	awaited   []record.Injection   // the faults that were being injected when they were found
+	confirmed *record.Reason
 }
 
 // poll begins a check if one is due, and returns a violation once two consecutive checks have found it. One is not
 // enough, because a fault is recorded only after its injection, and may excuse what happened in the meantime. So the
 // second check waits until the faults that were being injected during the first are recorded.
-func (r *recheck) poll(now time.Duration, injecting func() []record.Injection) *checker.Reason {
+func (r *recheck) poll(now time.Duration, injecting func() []record.Injection) *record.Reason {
 	if r.running == nil {
 		if now < max(r.next, minRecheckPause) || slices.ContainsFunc(injecting(), r.awaits) {
 			return nil
 		}
-		r.began, r.running = now, make(chan []checker.Reason, 1)
+		r.began, r.running = now, make(chan []record.Reason, 1)
 		if check, done := r.prepare(), r.running; r.virtual {
 			done <- check()
 		} else {
@@ -191,7 +194,7 @@ func (r *recheck) poll(now time.Duration, injecting func() []record.Injection) *
 
 // awaits reports whether the record of an injection may still explain a suspected violation.
 func (r *recheck) awaits(i record.Injection) bool {
-	inActionLog := func(reason checker.Reason) bool { return reason.Checker == checker.NameActions }
+	inActionLog := func(reason record.Reason) bool { return reason.Checker == checker.NameActions }
 	if slices.ContainsFunc(r.suspected, inActionLog) && i.Effect.Files != faultspec.FilesModified {
 		return false // only a disk that was rolled back excuses a node's actions
 	}
@@ -199,10 +202,10 @@ func (r *recheck) awaits(i record.Injection) bool {
 }
 
 // finish takes the result of a check, and schedules the next one.
-func (r *recheck) finish(now time.Duration, found []checker.Reason) {
-	found = slices.DeleteFunc(found, func(r checker.Reason) bool { return r.Verdict != checker.Violation })
+func (r *recheck) finish(now time.Duration, found []record.Reason) {
+	found = slices.DeleteFunc(found, func(r record.Reason) bool { return r.Verdict != record.Violation })
 	for i, reason := range found {
-		if slices.ContainsFunc(r.suspected, func(earlier checker.Reason) bool { return earlier.Checker == reason.Checker }) {
+		if slices.ContainsFunc(r.suspected, func(earlier record.Reason) bool { return earlier.Checker == reason.Checker }) {
 			r.confirmed = &found[i]
 			break
 		}

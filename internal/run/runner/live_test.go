@@ -40,8 +40,8 @@ func (s *failingLater) Connect(systems.Settings, func() []cluster.Node) (systems
 	return s, nil
 }
 
-func (s *failingLater) Observe(_ context.Context, node cluster.Node) checker.Observation {
-	o := checker.Observation{Node: node.ID, Role: "leader", Leader: node.ID, Term: 2, Vote: node.ID}
+func (s *failingLater) Observe(_ context.Context, node cluster.Node) record.Observation {
+	o := record.Observation{Node: node.ID, Role: "leader", Leader: node.ID, Term: 2, Vote: node.ID}
 	if s.has("changes its vote") {
 		o.Vote = "n2"
 	}
@@ -128,10 +128,10 @@ func TestEveryCheckerStopsARun(t *testing.T) {
 					require.NotNil(t, observer.last.Violation)
 				}
 				if c.bug == "" {
-					require.Equal(t, checker.Pass, done.Report.Verdict, done.Report.Reasons)
+					require.Equal(t, record.Pass, done.Report.Verdict, done.Report.Reasons)
 					return
 				}
-				require.Equal(t, checker.Violation, done.Report.Verdict, done.Report.Reasons)
+				require.Equal(t, record.Violation, done.Report.Verdict, done.Report.Reasons)
 				require.Equal(t, c.checker, done.Report.Reasons[0].Checker)
 			})
 		})
@@ -140,11 +140,11 @@ func TestEveryCheckerStopsARun(t *testing.T) {
 
 // Catches a run that is stopped by a violation that a later record excuses.
 func TestRecheckNeedsAViolationTwice(t *testing.T) {
-	var found []checker.Reason
-	r := recheck{virtual: true, prepare: func() checkTask { return func() []checker.Reason { return found } }}
-	verdicts := []checker.Verdict{checker.Violation, checker.Inconclusive, checker.Violation, checker.Violation}
+	var found []record.Reason
+	r := recheck{virtual: true, prepare: func() checkTask { return func() []record.Reason { return found } }}
+	verdicts := []record.Verdict{record.Violation, record.Inconclusive, record.Violation, record.Violation}
 	for i, verdict := range verdicts {
-		found = []checker.Reason{{Verdict: verdict, Checker: checker.NameObjects}}
+		found = []record.Reason{{Verdict: verdict, Checker: checker.NameObjects}}
 		require.Equal(t, i == 3, r.poll(time.Duration(i+1)*time.Minute, injecting()) != nil, i)
 	}
 }
@@ -157,8 +157,8 @@ func injecting(faults ...record.Injection) func() []record.Injection {
 // illegal. Catches a run that is stopped for that, and a real violation that later injections keep from stopping it.
 func TestRecheckWaitsForTheRecordOfASlowInjection(t *testing.T) {
 	for _, explained := range []bool{true, false} {
-		found := []checker.Reason{{Verdict: checker.Violation, Checker: checker.NameVotes}}
-		r := recheck{virtual: true, prepare: func() checkTask { return func() []checker.Reason { return found } }}
+		found := []record.Reason{{Verdict: record.Violation, Checker: checker.NameVotes}}
+		r := recheck{virtual: true, prepare: func() checkTask { return func() []record.Reason { return found } }}
 		for minute := range time.Duration(5) {
 			require.Nil(t, r.poll(minute*time.Minute, injecting(record.Injection{ID: 1})))
 		}
@@ -176,10 +176,10 @@ func TestOnlyToleratedAnomaliesAreIgnored(t *testing.T) {
 	for range record.MaxReasons + 1 {
 		found.Add(record.Anomaly{Kind: record.AnomalyWatchGap}, "skipped")
 	}
-	counts := func(r checker.Reason) bool { return !hasOnly(r, tolerated) }
-	require.False(t, slices.ContainsFunc(record.TimedReasons(checker.Violation, found), counts))
+	counts := func(r record.Reason) bool { return !hasOnly(r, tolerated) }
+	require.False(t, slices.ContainsFunc(record.TimedReasons(record.Violation, found), counts))
 	found.Add(record.Anomaly{Kind: record.AnomalyRevisions}, "went back")
-	require.True(t, slices.ContainsFunc(record.TimedReasons(checker.Violation, found), counts))
+	require.True(t, slices.ContainsFunc(record.TimedReasons(record.Violation, found), counts))
 }
 
 func TestASlowRecheckDoesNotDelayTheStopForMinutes(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/model"
 	"coup/checker/progress"
 	"coup/internal/nemesis/liveness"
 )
@@ -20,7 +21,7 @@ var livenessGoals = map[liveness.Goal]string{
 func (w *workloadControl) LivenessDeadline(goal liveness.Goal, grace time.Duration) liveness.Deadline {
 	var started liveness.Deadline
 	running := w.onLoop(func(l *loop) {
-		if l.broken() || len(l.missed) > 0 || goal == liveness.Write && checker.PropertiesOf(l.options.Model()).Leases {
+		if l.broken() || len(l.missed) > 0 || goal == liveness.Write && model.PropertiesOf(l.options.Model()).Leases {
 			return
 		}
 		limit := l.confirmingDeadline(checker.MaxGap + 2*l.traits.Failover + grace)

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/checker/excuses"
@@ -76,7 +75,7 @@ func (w *logWatch) finish(now time.Duration, keep func(record.Incident) error) e
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.flush()
-	return errors.Join(w.logs.Search(record.Span{From: now, To: now}, nil), w.deliver(checker.Never, keep))
+	return errors.Join(w.logs.Search(record.Span{From: now, To: now}, nil), w.deliver(record.Never, keep))
 }
 
 // deliver passes the complete matches to keep. w.mu must be held.

@@ -40,16 +40,16 @@ const (
 type recorder interface {
 	History(*history.Event) error
 	Fault(nemesis.Event) error
-	Observation(checker.Observation) error
-	Look(checker.Look) error
+	Observation(record.Observation) error
+	Look(record.Look) error
 	Incident(record.Incident) error
 	// Timeline records the start of a phase, and flushes all records.
-	Timeline(checker.Timeline) error
+	Timeline(record.Timeline) error
 }
 
 // hooks let the owner of a real cluster take part in the loop. All but announce may be nil.
 type hooks struct {
-	announce        func(checker.Reason) // reports a finding at once
+	announce        func(record.Reason)  // reports a finding at once
 	crashFirstStart func() bool          // crashes the first start, and reports whether a cluster is left
 	warmedUp        func()               // if not nil, is called between the warm-up and the first fault
 	usesDisks       func() bool          // reports whether the warm-up has written to a data directory
@@ -94,7 +94,7 @@ type loop struct {
 	poller    poller
 	round     Round // the latest round of status responses
 
-	timeline     checker.Timeline
+	timeline     record.Timeline
 	exits        exitTracker
 	logs         *logWatch // nil if the nodes have no logs
 	lastID       int       // of the faults in the first start
@@ -131,7 +131,7 @@ type subject struct {
 // newLoop creates a loop. observer may be nil.
 func newLoop(world World, o Options, s subject, faults []nemesis.Fault, r recorder, observer Observer) *loop {
 	l := &loop{world: world, options: o, nodes: s.nodes, capabilities: s.capabilities, recorder: r, observer: observer,
-		monitor: newMonitor(), poller: poller{every: pollInterval}, hooks: hooks{announce: func(checker.Reason) {}},
+		monitor: newMonitor(), poller: poller{every: pollInterval}, hooks: hooks{announce: func(record.Reason) {}},
 		traits: *cmp.Or(s.traits, &cluster.Traits{Leader: true}), stop: context.Background(), kill: context.Background(),
 		exits: exitTracker{rules: exits.Rules{Leadership: o.MaxReign}, feed: &exitFeed{}, responses: responses{}}}
 	l.workload, _ = workload.Find(o.Workload) // Validate has rejected unknown names
@@ -174,22 +174,22 @@ func (l *loop) track(t tracker) (stop func()) {
 func (l *loop) notify(kind workload.NoticeKind, nodes ...string) { l.notifier.notify(kind, nodes...) }
 
 // found returns the run's own findings about the cluster.
-func (l *loop) found() (found []checker.Reason) {
-	add := func(verdict checker.Verdict, texts ...string) {
+func (l *loop) found() (found []record.Reason) {
+	add := func(verdict record.Verdict, texts ...string) {
 		for _, text := range texts {
-			found = append(found, checker.Reason{Verdict: verdict, Checker: NameRun, Text: text})
+			found = append(found, record.Reason{Verdict: verdict, Checker: NameRun, Text: text})
 		}
 	}
 	for _, text := range l.inconclusive {
 		found = append(found, stalledFailure(text))
 	}
 	found = append(found, l.overrunFindings()...)
-	add(checker.Inconclusive, l.summary().Gaps...)
+	add(record.Inconclusive, l.summary().Gaps...)
 	if s, ok := l.world.(Simulation); ok && s.Failure() != nil {
 		return append(found, s.Failure().reason())
 	}
 	if l.live.stopped() {
-		add(checker.Inconclusive, "Ended early, because "+l.live.found+".")
+		add(record.Inconclusive, "Ended early, because "+l.live.found+".")
 	}
 	if l.interrupted || l.ended {
 		found = append(found, interruption(fmt.Sprintf("after %v", l.timeline.End.Round(time.Second))))

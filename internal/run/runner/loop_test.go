@@ -14,6 +14,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/progress"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/random"
@@ -183,7 +184,7 @@ func (w *fakeWorld) Observe(done func(Round)) {
 		round := Round{Deaths: w.deaths, Present: w.present}
 		for i, node := range w.nodes {
 			leader := cmp.Or(w.leader, "n1")
-			o := checker.Observation{Asked: asked, Time: w.now, Node: node, Role: "follower", Term: 1, Leader: leader, Commit: 7,
+			o := record.Observation{Asked: asked, Time: w.now, Node: node, Role: "follower", Term: 1, Leader: leader, Commit: 7,
 				Applied: 7}
 			if node == leader {
 				o.Role = "leader"
@@ -195,7 +196,7 @@ func (w *fakeWorld) Observe(done func(Round)) {
 				o.Applied--
 			}
 			if w.dead[node] {
-				o = checker.Observation{Asked: asked, Time: w.now, Node: node, Error: "unreachable"}
+				o = record.Observation{Asked: asked, Time: w.now, Node: node, Error: "unreachable"}
 			}
 			round.Nodes = append(round.Nodes, o)
 		}
@@ -948,7 +949,7 @@ func TestTheStateOfALaggingNodeIsRecorded(t *testing.T) {
 	l, recorded := play(t, w, testOptions(), nil)
 	require.Less(t, l.timeline.Quiet, w.behind)
 	require.Greater(t, l.timeline.Final, w.behind)
-	require.True(t, slices.ContainsFunc(recorded.observations, func(o checker.Observation) bool {
+	require.True(t, slices.ContainsFunc(recorded.observations, func(o record.Observation) bool {
 		return o.Node == "n3" && o.Applied == 7
 	}))
 }

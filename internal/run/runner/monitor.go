@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -17,8 +17,8 @@ const roleLeader = "leader"
 
 // A monitor keeps the latest status of each node, and detects changes in later ones.
 type monitor struct {
-	roles     []checker.Observation // as recorded; nil unless the guarantee allows a loss
-	last      map[string]checker.Observation
+	roles     []record.Observation // as recorded; nil unless the guarantee allows a loss
+	last      map[string]record.Observation
 	followed  map[string]time.Duration // when each node last reported not being leader (request time)
 	led       map[uint64]bool          // terms in which a leader was seen
 	diverged  map[string]bool          // nodes that have been recorded with a hash that another node contradicts
@@ -27,15 +27,15 @@ type monitor struct {
 }
 
 func newMonitor() *monitor {
-	return &monitor{last: map[string]checker.Observation{}, followed: map[string]time.Duration{},
+	return &monitor{last: map[string]record.Observation{}, followed: map[string]time.Duration{},
 		led: map[uint64]bool{}, diverged: map[string]bool{}}
 }
 
 // saw records a round of status responses. It returns the responses that report a change, and the newly seen leaders in
 // term order.
-func (m *monitor) saw(round []checker.Observation) (news []checker.Observation, leaders []Leadership) {
-	maps.DeleteFunc(m.last, func(node string, _ checker.Observation) bool {
-		return !slices.ContainsFunc(round, func(o checker.Observation) bool { return o.Node == node })
+func (m *monitor) saw(round []record.Observation) (news []record.Observation, leaders []Leadership) {
+	maps.DeleteFunc(m.last, func(node string, _ record.Observation) bool {
+		return !slices.ContainsFunc(round, func(o record.Observation) bool { return o.Node == node })
 	})
 	diverging := m.newlyDiverged(round)
 	for _, o := range round {
@@ -62,10 +62,10 @@ func (m *monitor) saw(round []checker.Observation) (news []checker.Observation, 
 
 // newlyDiverged reports whether two nodes of a round have different hashes at the same position, and that is news for
 // one of them. The round must then be recorded, since a snapshot or a later write may erase the difference.
-func (m *monitor) newlyDiverged(round []checker.Observation) (news bool) {
+func (m *monitor) newlyDiverged(round []record.Observation) (news bool) {
 	for _, o := range round {
 		position := o.HashPosition()
-		contradicts := func(other checker.Observation) bool {
+		contradicts := func(other record.Observation) bool {
 			return other.HashPosition() == position && other.State != o.State
 		}
 		if position > 0 && !m.diverged[o.Node] && slices.ContainsFunc(round, contradicts) {
@@ -79,7 +79,7 @@ func (m *monitor) newlyDiverged(round []checker.Observation) (news bool) {
 func (m *monitor) forget() { m.reset = true }
 
 // same reports whether two responses of a node describe the same state, ignoring log indexes.
-func same(a, b checker.Observation) bool {
+func same(a, b record.Observation) bool {
 	if a.Error != "" || b.Error != "" {
 		return a.Error != "" && b.Error != "" &&
 			strings.HasPrefix(a.Error, history.ErrorImpossible) == strings.HasPrefix(b.Error, history.ErrorImpossible)
@@ -90,7 +90,7 @@ func same(a, b checker.Observation) bool {
 }
 
 // claimed returns the terms in which a node reports that it is or was the leader.
-func claimed(o checker.Observation) []uint64 {
+func claimed(o record.Observation) []uint64 {
 	var terms []uint64
 	for _, led := range o.Reigns {
 		terms = append(terms, led.Term)
@@ -102,9 +102,9 @@ func claimed(o checker.Observation) []uint64 {
 }
 
 // leaders returns the nodes that claim to be leader, with the highest term last.
-func leaders(round []checker.Observation) (names []string) {
-	leading := slices.DeleteFunc(slices.Clone(round), func(o checker.Observation) bool { return o.Role != roleLeader })
-	slices.SortStableFunc(leading, func(a, b checker.Observation) int { return cmp.Compare(a.Term, b.Term) })
+func leaders(round []record.Observation) (names []string) {
+	leading := slices.DeleteFunc(slices.Clone(round), func(o record.Observation) bool { return o.Role != roleLeader })
+	slices.SortStableFunc(leading, func(a, b record.Observation) int { return cmp.Compare(a.Term, b.Term) })
 	for _, o := range leading {
 		names = append(names, o.Node)
 	}
@@ -123,7 +123,7 @@ func (m *monitor) leader() (node string, term uint64) {
 
 // unresponsive returns a message about a node that did not respond. It is the only check for systems
 // whose nodes do not report a leader.
-func unresponsive(round []checker.Observation) shortfall {
+func unresponsive(round []record.Observation) shortfall {
 	if len(round) == 0 {
 		return shortfall{text: "no node has been queried yet"}
 	}
@@ -137,7 +137,7 @@ func unresponsive(round []checker.Observation) shortfall {
 
 // disagreement returns why the nodes do not agree on a leader yet. All nodes, including the leader,
 // must name the same leader in the same term.
-func disagreement(round []checker.Observation) shortfall {
+func disagreement(round []record.Observation) shortfall {
 	if why := unresponsive(round); !why.none() {
 		return why
 	}

@@ -8,50 +8,50 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/raftstate"
 	"coup/checker/record"
 	"coup/cluster"
 )
 
-func follower(node, leader string, term, applied uint64) checker.Observation {
-	return checker.Observation{Node: node, Role: "follower", Term: term, Leader: leader, Commit: applied, Applied: applied}
+func follower(node, leader string, term, applied uint64) record.Observation {
+	return record.Observation{Node: node, Role: "follower", Term: term, Leader: leader, Commit: applied, Applied: applied}
 }
 
-func leading(node string, term, applied uint64) checker.Observation {
+func leading(node string, term, applied uint64) record.Observation {
 	o := follower(node, node, term, applied)
 	o.Role = roleLeader
-	o.Reigns = []checker.Reign{{Term: term}}
+	o.Reigns = []record.Leadership{{Term: term}}
 	return o
 }
 
-func leadingShard(node string, shards ...string) checker.Observation {
-	return checker.Observation{Node: node, Role: roleLeader, Leader: node, Of: shards}
+func leadingShard(node string, shards ...string) record.Observation {
+	return record.Observation{Node: node, Role: roleLeader, Leader: node, Of: shards}
 }
 
 // Catches a cluster that is considered settled too early. Each of these states can invalidate a run.
 func TestDisagreement(t *testing.T) {
 	for _, test := range []struct {
 		name              string
-		round             []checker.Observation
+		round             []record.Observation
 		disagreement, lag string
 	}{
-		{"quiet", []checker.Observation{leading("n1", 3, 9), follower("n2", "n1", 3, 9)}, "", ""},
+		{"quiet", []record.Observation{leading("n1", 3, 9), follower("n2", "n1", 3, 9)}, "", ""},
 		{"nobody asked", nil, "no node has been queried yet", "no node has been queried yet"},
-		{"one does not respond", []checker.Observation{leading("n1", 3, 9), {Node: "n2", Error: "refused"}},
+		{"one does not respond", []record.Observation{leading("n1", 3, 9), {Node: "n2", Error: "refused"}},
 			"n2 does not respond: refused", "n2 does not respond: refused"},
-		{"one knows no leader", []checker.Observation{leading("n1", 3, 9), follower("n2", "", 3, 9)},
+		{"one knows no leader", []record.Observation{leading("n1", 3, 9), follower("n2", "", 3, 9)},
 			"n2 knows no leader in term 3", "n2 knows no leader in term 3"},
-		{"an old leader", []checker.Observation{leading("n1", 3, 9), leading("n2", 4, 9)},
+		{"an old leader", []record.Observation{leading("n1", 3, 9), leading("n2", 4, 9)},
 			"n1 follows n1 in term 3, but n2 follows n2 in term 4", "n1 follows n1 in term 3, but n2 follows n2 in term 4"},
-		{"a leader that does not know", []checker.Observation{follower("n1", "n1", 3, 9), follower("n2", "n1", 3, 9)},
+		{"a leader that does not know", []record.Observation{follower("n1", "n1", 3, 9), follower("n2", "n1", 3, 9)},
 			"all nodes follow n1, which is not the leader", "all nodes follow n1, which is not the leader"},
-		{"one is behind", []checker.Observation{leading("n1", 3, 9), follower("n2", "n1", 3, 8)},
+		{"one is behind", []record.Observation{leading("n1", 3, 9), follower("n2", "n1", 3, 8)},
 			"", "n2 has applied 8 of 9 entries"},
-		{"a leader for each part", []checker.Observation{leadingShard("n1", "a", "b"), leadingShard("n2", "c"),
+		{"a leader for each part", []record.Observation{leadingShard("n1", "a", "b"), leadingShard("n2", "c"),
 			follower("n3", "n2", 0, 0)}, "", ""},
-		{"two leaders of a part", []checker.Observation{leadingShard("n1", "a", "b"), leadingShard("n2", "b")},
+		{"two leaders of a part", []record.Observation{leadingShard("n1", "a", "b"), leadingShard("n2", "b")},
 			"n1 and n2 lead b", "n1 and n2 lead b"},
-		{"a part without a leader", []checker.Observation{leadingShard("n1", "a"), follower("n2", "", 0, 0)},
+		{"a part without a leader", []record.Observation{leadingShard("n1", "a"), follower("n2", "", 0, 0)},
 			"n2 does not follow a current leader", "n2 does not follow a current leader"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -66,40 +66,40 @@ func TestDisagreement(t *testing.T) {
 // that is treated as a change.
 func TestMonitor(t *testing.T) {
 	m := newMonitor()
-	news, reigns := m.saw([]checker.Observation{leading("n1", 1, 1), follower("n2", "n1", 1, 1)})
+	news, reigns := m.saw([]record.Observation{leading("n1", 1, 1), follower("n2", "n1", 1, 1)})
 	require.Len(t, news, 2)
 	require.Equal(t, []Leadership{{Node: "n1", Term: 1}}, reigns)
 
-	news, reigns = m.saw([]checker.Observation{leading("n1", 1, 5), follower("n2", "n1", 1, 5)})
+	news, reigns = m.saw([]record.Observation{leading("n1", 1, 5), follower("n2", "n1", 1, 5)})
 	require.Empty(t, news)
 	require.Empty(t, reigns)
 
-	for _, change := range []func(*checker.Observation){
-		func(o *checker.Observation) { o.Vote = "n1" },
-		func(o *checker.Observation) { o.Unsaved = true },
-		func(o *checker.Observation) { o.Unsaved = false }, // only now must the node remember its vote
+	for _, change := range []func(*record.Observation){
+		func(o *record.Observation) { o.Vote = "n1" },
+		func(o *record.Observation) { o.Unsaved = true },
+		func(o *record.Observation) { o.Unsaved = false }, // only now must the node remember its vote
 	} {
 		o := m.last["n2"]
 		change(&o)
-		news, _ = m.saw([]checker.Observation{leading("n1", 1, 5), o})
-		require.Equal(t, []checker.Observation{o}, news)
+		news, _ = m.saw([]record.Observation{leading("n1", 1, 5), o})
+		require.Equal(t, []record.Observation{o}, news)
 	}
 
 	back := leading("n2", 4, 6)
-	back.Reigns = []checker.Reign{{Term: 2, Over: true}, {Term: 4}}
-	news, reigns = m.saw([]checker.Observation{{Node: "n1", Error: "refused"}, back})
+	back.Reigns = []record.Leadership{{Term: 2, Over: true}, {Term: 4}}
+	news, reigns = m.saw([]record.Observation{{Node: "n1", Error: "refused"}, back})
 	require.Len(t, news, 2)
 	require.Equal(t, []Leadership{{Node: "n2", Term: 2}, {Node: "n2", Term: 4}}, reigns)
 	node, term := m.leader()
 	require.Equal(t, "n2", node)
 	require.EqualValues(t, 4, term)
 
-	news, _ = m.saw([]checker.Observation{{Node: "n1", Error: "timeout"}, back})
+	news, _ = m.saw([]record.Observation{{Node: "n1", Error: "timeout"}, back})
 	require.Empty(t, news, "silence stays silence, whatever its reason")
 	m.forget()
 	node, _ = m.leader()
 	require.Equal(t, "n2", node, "a person still sees who leads")
-	news, reigns = m.saw([]checker.Observation{{Node: "n1", Error: "timeout"}, back})
+	news, reigns = m.saw([]record.Observation{{Node: "n1", Error: "timeout"}, back})
 	require.Len(t, news, 2)
 	require.Empty(t, reigns)
 }
@@ -107,16 +107,16 @@ func TestMonitor(t *testing.T) {
 // Catches leaders in the wrong order during a partition.
 func TestLeaders(t *testing.T) {
 	require.Equal(t, []string{"n3", "n1"},
-		leaders([]checker.Observation{leading("n1", 5, 1), follower("n2", "n1", 5, 1), leading("n3", 4, 1)}))
+		leaders([]record.Observation{leading("n1", 5, 1), follower("n2", "n1", 5, 1), leading("n3", 4, 1)}))
 }
 
 // Catches a part of the cluster whose leader is never hit, and a fault that switches to another part while it is
 // active.
 func TestFaultsRotateThroughShards(t *testing.T) {
-	round := []checker.Observation{leadingShard("n1", "a", "c"), leadingShard("n2", "b"), follower("n3", "n2", 0, 0)}
+	round := []record.Observation{leadingShard("n1", "a", "c"), leadingShard("n2", "b"), follower("n3", "n2", 0, 0)}
 	w := newRealtime(t.Context(), threeNodes{}, time.Second, nil,
-		func(_ context.Context, n cluster.Node) checker.Observation {
-			return round[slices.IndexFunc(round, func(o checker.Observation) bool { return o.Node == n.ID })]
+		func(_ context.Context, n cluster.Node) record.Observation {
+			return round[slices.IndexFunc(round, func(o record.Observation) bool { return o.Node == n.ID })]
 		})
 	defer w.Close()
 	var views []*shardView
@@ -130,7 +130,7 @@ func TestFaultsRotateThroughShards(t *testing.T) {
 	round[2] = follower("n3", "n1", 0, 0)
 	require.Empty(t, views[1].Leaders(t.Context()), "nobody leads its part")
 
-	round = []checker.Observation{leading("n1", 5, 1), follower("n2", "n1", 5, 1), leading("n3", 4, 1)}
+	round = []record.Observation{leading("n1", 5, 1), follower("n2", "n1", 5, 1), leading("n3", 4, 1)}
 	whole := &shardView{realtime: w, turn: 1}
 	require.Equal(t, []string{"n3", "n1"}, whole.Leaders(t.Context()))
 	require.Empty(t, whole.Shard())
@@ -143,27 +143,27 @@ func (threeNodes) Nodes() []cluster.Node { return []cluster.Node{{ID: "n1"}, {ID
 // Catches a leader that has left the cluster and is still shown as its leader.
 func TestARemovedNodeIsNotALeader(t *testing.T) {
 	m := newMonitor()
-	m.saw([]checker.Observation{leading("n1", 3, 9), follower("n2", "n1", 3, 9)})
-	m.saw([]checker.Observation{follower("n2", "", 3, 9)})
+	m.saw([]record.Observation{leading("n1", 3, 9), follower("n2", "n1", 3, 9)})
+	m.saw([]record.Observation{follower("n2", "", 3, 9)})
 	node, _ := m.leader()
 	require.Empty(t, node)
-	news, _ := m.saw([]checker.Observation{leading("n1", 3, 9), follower("n2", "", 3, 9)})
+	news, _ := m.saw([]record.Observation{leading("n1", 3, 9), follower("n2", "", 3, 9)})
 	require.Len(t, news, 1, "what it says when it is back is news")
 }
 
 // Catches replicas that differ only for a while, between two changes of role, and are never recorded.
 func TestMonitorRecordsDivergentReplicasOnce(t *testing.T) {
 	m := newMonitor()
-	see := func(index1 uint64, hash1 record.StateHash, index2 uint64, hash2 record.StateHash) []checker.Observation {
+	see := func(index1 uint64, hash1 record.StateHash, index2 uint64, hash2 record.StateHash) []record.Observation {
 		first, second := leading("n1", 1, index1), follower("n2", "n1", 1, index2)
 		first.State, second.State = hash1, hash2
-		news, _ := m.saw([]checker.Observation{first, second})
+		news, _ := m.saw([]record.Observation{first, second})
 		return news
 	}
 	require.Len(t, see(1, "10", 1, "10"), 2)
 	require.Empty(t, see(2, "20", 2, "20"))
 	require.Empty(t, see(4, "40", 3, "30"), "a follower may lag")
 	require.Empty(t, see(5, "50", 5, ""), "a node may omit its hash")
-	require.Len(t, checker.States(see(6, "60", 6, "61")).Broken, 1)
+	require.Len(t, raftstate.States(see(6, "60", 6, "61")).Broken, 1)
 	require.Empty(t, see(7, "70", 7, "71"))
 }

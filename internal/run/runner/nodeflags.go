@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/internal/secret"
 	"coup/systems"
@@ -36,9 +35,9 @@ func isFlag(flag string) func(word string) bool {
 // refused returns a *NodeFlagError if a user-supplied argument caused an exit, and nil otherwise. That is the case if
 // the node exited before the workload started and its last message names the argument. found is the finding for the
 // exit.
-func (r *running) refused(death record.Incident, found checker.Reason) error {
+func (r *running) refused(death record.Incident, found record.Reason) error {
 	complaint, denied := r.exitRules().Complaint(death.Log)
-	if r.info.Timeline.Load > 0 || found.Verdict != checker.Harness || complaint == "" {
+	if r.info.Timeline.Load > 0 || found.Verdict != record.Harness || complaint == "" {
 		return nil
 	}
 	for _, flag := range r.Options.NodeFlags {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/nemesis"
 	"coup/workload"
 )
@@ -19,7 +19,7 @@ type notifier struct {
 	silent      map[string]bool   // nodes whose last status request failed
 }
 
-func (n *notifier) observed(round []checker.Observation) {
+func (n *notifier) observed(round []record.Observation) {
 	n.notifyLeader(round)
 	n.notifyLeaders(round)
 	n.notifySilence(round)
@@ -45,7 +45,7 @@ func (n *notifier) faulted(e nemesis.Event) {
 
 // notifyLeader notifies the workload of a new leader. Most systems report no terms, so a leader is recognized by its
 // role. While several nodes claim it, the one that did so last counts, since a deposed leader may not have noticed.
-func (n *notifier) notifyLeader(round []checker.Observation) {
+func (n *notifier) notifyLeader(round []record.Observation) {
 	var claimants []string
 	for _, o := range round {
 		if o.Error == "" && o.Role == roleLeader {
@@ -62,7 +62,7 @@ func (n *notifier) notifyLeader(round []checker.Observation) {
 
 // notifyLeaders notifies the workload whenever the set of leaders changes, and once it has begun. The leaders of shards
 // are no rivals.
-func (n *notifier) notifyLeaders(round []checker.Observation) {
+func (n *notifier) notifyLeaders(round []record.Observation) {
 	var leaders []string
 	for _, o := range round {
 		if o.Error == "" && o.Role == roleLeader && len(o.Of) == 0 {
@@ -77,7 +77,7 @@ func (n *notifier) notifyLeaders(round []checker.Observation) {
 
 // notifySilence notifies the workload of nodes that have stopped or resumed responding. That also covers nodes that
 // crash on their own, or at a time that the fault does not control.
-func (n *notifier) notifySilence(round []checker.Observation) {
+func (n *notifier) notifySilence(round []record.Observation) {
 	if n.silent == nil {
 		n.silent = make(map[string]bool)
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/workload"
 )
 
@@ -20,9 +20,9 @@ func TestClientsLearnOfLeadersThatReportNoTerm(t *testing.T) {
 	l := &notifier{now: newFakeWorld().Now, listener: &log}
 	var elected []string
 	for _, claimants := range [][]string{{"n1"}, {"n1"}, {"n1", "n2"}, {"n1", "n2"}, nil, {"n2"}, {"n2", "n3"}, {"n2"}} {
-		round := []checker.Observation{{Node: "n4", Role: "follower"}}
+		round := []record.Observation{{Node: "n4", Role: "follower"}}
 		for _, node := range claimants {
-			round = append(round, checker.Observation{Node: node, Role: roleLeader})
+			round = append(round, record.Observation{Node: node, Role: roleLeader})
 		}
 		l.notifyLeader(round)
 	}
@@ -37,11 +37,11 @@ func TestClientsLearnOfLeadersThatReportNoTerm(t *testing.T) {
 func TestClientsLearnOfAllLeaders(t *testing.T) {
 	var log noticeLog
 	l := &notifier{now: newFakeWorld().Now}
-	round := []checker.Observation{{Node: "n1", Role: roleLeader}, {Node: "n2", Role: roleLeader},
+	round := []record.Observation{{Node: "n1", Role: roleLeader}, {Node: "n2", Role: roleLeader},
 		{Node: "n3", Role: roleLeader, Of: []string{"shard"}}}
 	l.notifyLeaders(round)
 	l.listener = &log
-	for _, round := range [][]checker.Observation{round, round, round[1:]} {
+	for _, round := range [][]record.Observation{round, round, round[1:]} {
 		l.notifyLeaders(round)
 	}
 	require.Equal(t, noticeLog{{Kind: workload.LeadersChanged, Nodes: []string{"n1", "n2"}},

@@ -4,7 +4,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"coup/checker"
+	"coup/checker/raftstate"
+	"coup/checker/register"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
@@ -73,10 +74,10 @@ type Progress struct {
 	Stalled time.Duration `json:"stalled_ns,omitempty"`
 	// Judged is the time up to which the history has been checked for linearizability. Violation is the first violation
 	// found, or nil.
-	Judged    time.Duration          `json:"judged_ns"`
-	Violation *checker.LiveViolation `json:"violation,omitempty"`
+	Judged    time.Duration           `json:"judged_ns"`
+	Violation *register.LiveViolation `json:"violation,omitempty"`
 	// WentBack is the first response that came from an older revision of the store than an earlier response, or nil.
-	WentBack *checker.StoreViolation `json:"went_back,omitempty"`
+	WentBack *raftstate.StoreViolation `json:"went_back,omitempty"`
 }
 
 // publishEvery is how often a run writes its progress to its directory.

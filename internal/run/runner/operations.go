@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"coup/checker"
+	"coup/checker/model"
 	"coup/cluster"
 	"coup/history"
 	"coup/nemesis"
@@ -49,7 +49,7 @@ func (s Setup) maxValueSize() int {
 
 // operations returns the operation types that the workload generates for a client with these capabilities.
 func (o Options) operations(c workload.Capabilities) []history.F {
-	all := slices.DeleteFunc(checker.Does(o.Model()), func(f history.F) bool { return f == history.CAS && c.NoCAS })
+	all := slices.DeleteFunc(model.Does(o.Model()), func(f history.F) bool { return f == history.CAS && c.NoCAS })
 	if c.Delete && o.Mix == FullMix {
 		all = append(all, history.Delete)
 	}

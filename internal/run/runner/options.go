@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
+	"coup/checker/model"
 	"coup/checker/record"
 	"coup/checker/txn"
 	"coup/cluster"
@@ -168,7 +168,7 @@ func (o Options) Model() string {
 
 // ReliesOnLeases reports whether a correct system may fail the workload if its clocks are wrong.
 func (o Options) ReliesOnLeases() bool {
-	return o.leaseReads() > 0 || checker.PropertiesOf(o.Model()).Leases
+	return o.leaseReads() > 0 || model.PropertiesOf(o.Model()).Leases
 }
 
 // Spec returns the subset of the options that determines the schedule of the given faults.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/nemesis"
 )
 
@@ -17,12 +17,12 @@ func TestAMissedFaultIsRepeatedInOvertime(t *testing.T) {
 		name     string
 		from     time.Duration // when the fault can first be installed
 		overtime time.Duration
-		verdict  checker.Verdict
+		verdict  record.Verdict
 	}{
-		{"in its time", 0, 10 * time.Minute, checker.Pass},
-		{"later", time.Minute, 10 * time.Minute, checker.Pass},
-		{"later, with no time for it", time.Minute, 0, checker.Inconclusive},
-		{"never", time.Hour, 2 * time.Minute, checker.Inconclusive},
+		{"in its time", 0, 10 * time.Minute, record.Pass},
+		{"later", time.Minute, 10 * time.Minute, record.Pass},
+		{"later, with no time for it", time.Minute, 0, record.Inconclusive},
+		{"never", time.Hour, 2 * time.Minute, record.Inconclusive},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := &fakeSimulation{fakeWorld: newFakeWorld()}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/checker/doubt"
@@ -17,7 +16,7 @@ const warningContainersKeepData = "Killed containers kept their unsynced writes,
 
 // noteUnsyncedKept adds to the scope that the run's kills are not power losses. Unless the user has chosen that, a
 // warning says why.
-func (s Setup) noteUnsyncedKept(scope *checker.Scope) {
+func (s Setup) noteUnsyncedKept(scope *record.Scope) {
 	o := s.Options
 	if o.Environment != "docker" {
 		scope.Note(NoteUnsyncedKept)
@@ -61,7 +60,7 @@ func (r *running) diskChanges() map[string]uint64 {
 }
 
 // watchDiskUse takes the first sample when the workload begins.
-func (r *running) watchDiskUse(t checker.Timeline) {
+func (r *running) watchDiskUse(t record.Timeline) {
 	_, counts := r.cluster.(diskReporter)
 	// A node with failpoints brings its own file system.
 	if t.Load == 0 || r.info.Timeline.Load > 0 || !counts || r.System.Traits().Failpoints {
@@ -146,6 +145,6 @@ func (d diskUse) report(info *rundir.Info, nodes int, services bool) {
 		}
 		return
 	}
-	info.Findings = append(info.Findings, checker.Reason{Verdict: checker.Inconclusive, Checker: NameRun,
+	info.Findings = append(info.Findings, record.Reason{Verdict: record.Inconclusive, Checker: NameRun,
 		Text: untested + " " + remedy, Doubt: doubt.DataElsewhere})
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
 	"coup/workload"
@@ -112,7 +112,7 @@ func (l *loop) playEpilogue(load workload.Load, spec schedule.Spec) {
 // sparingFault returns the fault for probeQuorum, or the zero value if the run does not need one or has none.
 func (l *loop) sparingFault() nemesis.Fault {
 	spec := l.options.Spec(nil)
-	reportsIndex := slices.ContainsFunc(l.round.Nodes, func(o checker.Observation) bool { return o.Applied > 0 })
+	reportsIndex := slices.ContainsFunc(l.round.Nodes, func(o record.Observation) bool { return o.Applied > 0 })
 	if !l.probe.beside || !l.traits.Leader || reportsIndex || l.monitor.committed > 0 || l.broken() ||
 		len(l.exits.faultEvents) == 0 || spec.Recorded != nil || spec.Recipe != "" || spec.MaxLeadership > 0 {
 		return nemesis.Fault{}

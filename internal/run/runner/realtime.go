@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/nemesis"
 	"coup/systems"
@@ -21,7 +21,7 @@ import (
 type realtime struct {
 	*Clients
 	cluster cluster.Cluster
-	observe func(ctx context.Context, node cluster.Node) checker.Observation
+	observe func(ctx context.Context, node cluster.Node) record.Observation
 	lanes   map[string]chan task // used only by the loop's goroutine
 	stalls  *stallDetector
 	service serviceLog
@@ -33,7 +33,7 @@ type realtime struct {
 
 // newRealtime starts the clock. The World ends with ctx.
 func newRealtime(ctx context.Context, c cluster.Cluster, opTimeout time.Duration, connect func() workload.Client,
-	observe func(context.Context, cluster.Node) checker.Observation) *realtime {
+	observe func(context.Context, cluster.Node) record.Observation) *realtime {
 	clients := NewClients(ctx, opTimeout, connect)
 	w := &realtime{Clients: clients, cluster: c, observe: observe, lanes: map[string]chan task{},
 		stalls: detectStalls(clients.start), polling: make(chan struct{}, 1)}
@@ -106,14 +106,14 @@ func (w *realtime) act(act Action) (injected Injected) {
 }
 
 // queryStatuses requests the status of all current nodes concurrently, and returns the responses in node order.
-func (w *realtime) queryStatuses(ctx context.Context) []checker.Observation {
+func (w *realtime) queryStatuses(ctx context.Context) []record.Observation {
 	traits := cluster.TraitsOf(w.cluster)
 	timeout := w.status.get(traits)
 	begun := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	nodes := w.cluster.Nodes()
-	round := make([]checker.Observation, len(nodes))
+	round := make([]record.Observation, len(nodes))
 	var asked sync.WaitGroup
 	for i, node := range nodes {
 		asked.Go(func() {
@@ -131,8 +131,8 @@ func (w *realtime) queryStatuses(ctx context.Context) []checker.Observation {
 
 // stillPresent drops the responses of nodes that were removed or wiped during the request, because such a response may
 // be from before or after the change.
-func stillPresent(round []checker.Observation, now []cluster.Node) []checker.Observation {
-	return slices.DeleteFunc(round, func(o checker.Observation) bool {
+func stillPresent(round []record.Observation, now []cluster.Node) []record.Observation {
+	return slices.DeleteFunc(round, func(o record.Observation) bool {
 		return !slices.ContainsFunc(now, func(n cluster.Node) bool { return n.ID == o.Node && n.Wiped == o.Wiped })
 	})
 }

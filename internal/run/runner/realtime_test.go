@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/results/rundir"
@@ -35,12 +35,12 @@ func (liveCluster) Unexpected() []cluster.Death { return []cluster.Death{{Node: 
 func newTestWorld(t *testing.T, connect func() workload.Client) *realtime {
 	t.Helper()
 	w := newRealtime(t.Context(), liveCluster{}, 50*time.Millisecond, connect,
-		func(ctx context.Context, node cluster.Node) checker.Observation {
+		func(ctx context.Context, node cluster.Node) record.Observation {
 			if node.ID == "n1" {
-				return checker.Observation{Node: "n1", Role: "leader", Term: 3, Leader: "n1", Reigns: []checker.Reign{{Term: 3}}}
+				return record.Observation{Node: "n1", Role: "leader", Term: 3, Leader: "n1", Reigns: []record.Leadership{{Term: 3}}}
 			}
 			<-ctx.Done()
-			return checker.Observation{Node: node.ID, Error: ctx.Err().Error()}
+			return record.Observation{Node: node.ID, Error: ctx.Err().Error()}
 		})
 	t.Cleanup(w.Close)
 	return w
@@ -162,9 +162,9 @@ func TestClosingARealWorld(t *testing.T) {
 			<-ctx.Done()
 			return answer(history.Info)(ctx, op)
 		})
-	}, func(ctx context.Context, node cluster.Node) checker.Observation {
+	}, func(ctx context.Context, node cluster.Node) record.Observation {
 		<-ctx.Done()
-		return checker.Observation{Node: node.ID, Error: ctx.Err().Error()}
+		return record.Observation{Node: node.ID, Error: ctx.Err().Error()}
 	})
 	never := func() { t.Error("done was called after the end") }
 	w.Submit(workload.Op{F: history.Read}, func(Completion) { never() })
@@ -207,8 +207,8 @@ func (c shiftingCluster) Nodes() []cluster.Node { return *c.now }
 func TestResponsesOfRemovedNodesAreIgnored(t *testing.T) {
 	nodes := []cluster.Node{{ID: "n1"}, {ID: "n2", Wiped: 1}, {ID: "n3"}}
 	w := newRealtime(t.Context(), shiftingCluster{now: &nodes}, time.Second, nil,
-		func(_ context.Context, node cluster.Node) checker.Observation {
-			return checker.Observation{Node: node.ID, Role: "follower", Term: 3, Leader: "n1"}
+		func(_ context.Context, node cluster.Node) record.Observation {
+			return record.Observation{Node: node.ID, Role: "follower", Term: 3, Leader: "n1"}
 		})
 	t.Cleanup(w.Close)
 	response := func() (all []string) {
@@ -218,11 +218,11 @@ func TestResponsesOfRemovedNodesAreIgnored(t *testing.T) {
 		return all
 	}
 	require.Equal(t, []string{"n1 wiped 0", "n2 wiped 1", "n3 wiped 0"}, response())
-	w.observe = func(_ context.Context, node cluster.Node) checker.Observation {
+	w.observe = func(_ context.Context, node cluster.Node) record.Observation {
 		if node.ID == "n1" {
 			nodes = []cluster.Node{{ID: "n1"}, {ID: "n2", Wiped: 2}}
 		}
-		return checker.Observation{Node: node.ID, Role: "follower", Term: 3, Leader: "n1"}
+		return record.Observation{Node: node.ID, Role: "follower", Term: 3, Leader: "n1"}
 	}
 	require.Equal(t, []string{"n1 wiped 0"}, response())
 }

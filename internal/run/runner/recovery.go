@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
 	"coup/checker/progress"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/judge"
 	"coup/nemesis"
@@ -17,7 +17,7 @@ import (
 type successes struct {
 	nopTracker
 	background    bool // the run has background faults
-	before, since checker.Work
+	before, since progress.Work
 	disturbed     bool          // a fault has been injected, or the workload is over
 	whole         time.Duration // time of the latest fault event, or of the start of the recovery check
 	newest        time.Duration // the latest invocation time of an operation that has succeeded
@@ -34,7 +34,7 @@ const overtaken = time.Second
 
 // disturb records that a fault was injected or healed, or that the recovery check is starting.
 func (w *successes) disturb(now time.Duration) {
-	w.since, w.disturbed, w.whole = checker.Work{}, true, now
+	w.since, w.disturbed, w.whole = progress.Work{}, true, now
 }
 
 func (w *successes) faulted(e nemesis.Event) {
@@ -67,7 +67,7 @@ func (w *successes) completed(_ workload.Op, done *history.Op) {
 }
 
 // missing returns the operation types and nodes that have not yet succeeded in the recovery check.
-func (l *loop) missing() []checker.Lack {
+func (l *loop) missing() []progress.Lack {
 	return progress.LacksAfter(l.pastFaults(), &l.successes.before, &l.successes.since, l.nodes, l.requirements())
 }
 
@@ -86,9 +86,9 @@ func (l *loop) servers() map[history.F][]string {
 }
 
 // pastFaults returns a record of the faults so far.
-func (l *loop) pastFaults() checker.Evidence {
+func (l *loop) pastFaults() record.Evidence {
 	faults, _ := judge.JoinFaults(l.successes.faults) // the checkers report inconsistent events
-	return checker.Evidence{Faults: faults, Timeline: l.timeline, Endpoints: l.writers.of.Endpoints}
+	return record.Evidence{Faults: faults, Timeline: l.timeline, Endpoints: l.writers.of.Endpoints}
 }
 
 // excusedFor returns how much longer one of the nodes has an excuse from serving. No wait ends before that. first holds
@@ -100,7 +100,7 @@ func (l *loop) excusedFor(nodes []string, first []history.Op) time.Duration {
 }
 
 // idleNodes returns the nodes that have not served again.
-func idleNodes(missing []checker.Lack) (nodes []string) {
+func idleNodes(missing []progress.Lack) (nodes []string) {
 	for _, lack := range missing {
 		if lack.Node != "" {
 			nodes = append(nodes, lack.Node)

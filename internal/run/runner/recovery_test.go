@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/nemesis"
 	"coup/workload"
@@ -21,32 +21,32 @@ func TestAPassRequiresRecovery(t *testing.T) {
 	for name, c := range map[string]struct {
 		refuses            func(time.Duration, workload.Op) bool
 		convergenceSummary bool // there is no fault
-		want               checker.Verdict
+		want               record.Verdict
 		reason             string
 	}{
 		"no write ever": {func(_ time.Duration, op workload.Op) bool { return op.F == history.Write }, false,
-			checker.Inconclusive, "No write ever succeeded"},
+			record.Inconclusive, "No write ever succeeded"},
 		"no read ever": {func(_ time.Duration, op workload.Op) bool { return op.F == history.Read }, false,
-			checker.Inconclusive, "No read ever succeeded"},
-		"no read any more": {late(func(op workload.Op) bool { return op.F == history.Read }), false, checker.Unavailable, ""},
-		"no cas any more": {late(func(op workload.Op) bool { return op.F == history.CAS }), false, checker.Unavailable,
+			record.Inconclusive, "No read ever succeeded"},
+		"no read any more": {late(func(op workload.Op) bool { return op.F == history.Read }), false, record.Unavailable, ""},
+		"no cas any more": {late(func(op workload.Op) bool { return op.F == history.CAS }), false, record.Unavailable,
 			"No cas succeeded"},
-		"a node that refuses all": {late(func(op workload.Op) bool { return op.Node == "n3" }), false, checker.Unavailable,
+		"a node that refuses all": {late(func(op workload.Op) bool { return op.Node == "n3" }), false, record.Unavailable,
 			" at n3 succeeded from"},
 		"a node that refuses all for no reason": {late(func(op workload.Op) bool { return op.Node == "n3" }), true,
-			checker.Unavailable, " at n3 succeeded from"},
+			record.Unavailable, " at n3 succeeded from"},
 		"a node that only reads now": {late(func(op workload.Op) bool { return op.Node == "n3" && op.F != history.Read }),
-			false, checker.Unavailable, " at n3 succeeded from"},
+			false, record.Unavailable, " at n3 succeeded from"},
 		"a node that never served": {func(_ time.Duration, op workload.Op) bool { return op.Node == "n3" },
-			false, checker.Inconclusive, "n3 never completed one"},
+			false, record.Inconclusive, "n3 never completed one"},
 		"a node that writes, but never served a cas": {func(_ time.Duration, op workload.Op) bool {
 			return op.Node == "n3" && op.F == history.CAS
-		}, false, checker.Inconclusive, "No cas at n3 succeeded"},
+		}, false, record.Inconclusive, "No cas at n3 succeeded"},
 		"a node to be read from": {func(_ time.Duration, op workload.Op) bool { return op.Node == "n3" && op.F != history.Read },
-			false, checker.Pass, ""},
+			false, record.Pass, ""},
 		"only the leader serves": {func(now time.Duration, op workload.Op) bool {
 			return (op.Node == "n1") != (now < 10*time.Second) || op.Node == "n3"
-		}, false, checker.Pass, ""},
+		}, false, record.Pass, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

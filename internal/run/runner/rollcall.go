@@ -3,7 +3,7 @@ package runner
 import (
 	"slices"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/catchup"
 )
 
@@ -29,7 +29,7 @@ type rollCall struct {
 }
 
 // take records a round of responses, and returns what is still missing.
-func (c *rollCall) take(round []checker.Observation) (missing shortfall) {
+func (c *rollCall) take(round []record.Observation) (missing shortfall) {
 	if len(round) == 0 {
 		return unresponsive(round)
 	}
@@ -52,7 +52,7 @@ func (c *rollCall) take(round []checker.Observation) (missing shortfall) {
 
 // aim sets the target. If a follower was ahead of the leader, the target rises once more when the leader has overtaken
 // it, since that follower may be stuck.
-func (c *rollCall) aim(round []checker.Observation) {
+func (c *rollCall) aim(round []record.Observation) {
 	if !c.led {
 		for _, o := range round {
 			c.target.Raise(o.Commit, o.Applied)
@@ -67,13 +67,13 @@ func (c *rollCall) aim(round []checker.Observation) {
 	}
 }
 
-func (c *rollCall) lacks(o checker.Observation, round []checker.Observation) shortfall {
+func (c *rollCall) lacks(o record.Observation, round []record.Observation) shortfall {
 	if o.Error != "" || !c.roles {
-		return unresponsive([]checker.Observation{o})
+		return unresponsive([]record.Observation{o})
 	}
-	up := slices.DeleteFunc(slices.Clone(round), func(o checker.Observation) bool { return o.Error != "" })
+	up := slices.DeleteFunc(slices.Clone(round), func(o record.Observation) bool { return o.Error != "" })
 	if len(ledShards(up)) == 0 && len(leaders(up)) == 1 { // another node may have just started
-		up = slices.DeleteFunc(up, func(other checker.Observation) bool { return other.Node != o.Node && other.Leader == "" })
+		up = slices.DeleteFunc(up, func(other record.Observation) bool { return other.Node != o.Node && other.Leader == "" })
 	}
 	if why := disagreement(up); !why.none() || !c.catchUp {
 		return why

@@ -5,11 +5,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 )
 
-func roundAt(leader, other uint64) []checker.Observation {
-	return []checker.Observation{leading("n1", 1, leader), follower("n2", "n1", 1, other)}
+func roundAt(leader, other uint64) []record.Observation {
+	return []record.Observation{leading("n1", 1, leader), follower("n2", "n1", 1, other)}
 }
 
 func TestAMemberCatchesUpWithAnEarlierIndex(t *testing.T) {
@@ -39,7 +39,7 @@ func TestAMemberCatchesUpWithAnEarlierIndex(t *testing.T) {
 }
 
 func TestHashesAreAwaitedAtACommonPosition(t *testing.T) {
-	hashed := func(leader, other uint64) []checker.Observation {
+	hashed := func(leader, other uint64) []record.Observation {
 		round := roundAt(leader, other)
 		round[0].State, round[1].State = "a", "b"
 		return round

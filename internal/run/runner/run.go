@@ -200,15 +200,15 @@ type running struct {
 }
 
 // Timeline implements recorder.
-func (r *running) Timeline(t checker.Timeline) error {
+func (r *running) Timeline(t record.Timeline) error {
 	r.watchDiskUse(t)
 	r.info.Timeline = t
 	return errors.Join(r.Flush(), r.Update(r.info))
 }
 
 // find adds a finding of the runner itself, as opposed to a checker.
-func (r *running) find(verdict checker.Verdict, format string, args ...any) {
-	r.info.Findings = append(r.info.Findings, checker.Reason{
+func (r *running) find(verdict record.Verdict, format string, args ...any) {
+	r.info.Findings = append(r.info.Findings, record.Reason{
 		Verdict: verdict, Checker: NameRun, Text: fmt.Sprintf(format, args...),
 	})
 }
@@ -219,7 +219,7 @@ func (r *running) problem(format string, args ...any) {
 
 // failed records a harness error. If watched saw the machine stall in the meantime, the failure is only inconclusive.
 func (r *running) failed(watched *stallDetector, format string, args ...any) {
-	if excuse := checker.Excuse(watched.Stalled(), time.Since(watched.begun)); excuse != "" {
+	if excuse := record.BlameStall(watched.Stalled(), time.Since(watched.begun)); excuse != "" {
 		r.info.Findings = append(r.info.Findings, stalledFailure(fmt.Sprintf(format, args...)+" But "+excuse))
 		return
 	}

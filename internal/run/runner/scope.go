@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/run/schedule"
@@ -30,11 +29,11 @@ func plannedCombinations(spec schedule.Spec, traits cluster.Traits) *record.Comb
 }
 
 // scope returns what is known about the scope of the verdict before the run starts.
-func (s Setup) scope() checker.Scope {
-	scope := checker.Scope{Background: s.Options.Trouble, MinValueSize: s.Options.ValueSize}
+func (s Setup) scope() record.Scope {
+	scope := record.Scope{Background: s.Options.Trouble, MinValueSize: s.Options.ValueSize}
 	for _, l := range s.Skipped {
 		reason := strings.TrimPrefix(l.Reason.Error(), l.Fault.Label()+" ")
-		scope.Skipped = append(scope.Skipped, checker.SkippedFault{Fault: l.Fault.Name, Reason: reason})
+		scope.Skipped = append(scope.Skipped, record.SkippedFault{Fault: l.Fault.Name, Reason: reason})
 	}
 	if !s.Options.LoseUnsynced && slices.ContainsFunc(s.Faults, nemesis.Fault.Kills) {
 		s.noteUnsyncedKept(&scope)
@@ -48,7 +47,7 @@ func (s Setup) scope() checker.Scope {
 }
 
 // adviseOnMembership names the requests with which the run could have made more changes of roles.
-func (s Setup) adviseOnMembership(scope *checker.Scope) {
+func (s Setup) adviseOnMembership(scope *record.Scope) {
 	system, isUsers := s.System.(interface{ MissingMembershipRequests() []string })
 	changesRoles := func(f nemesis.Fault) bool { return f.Races }
 	if !isUsers || !slices.ContainsFunc(s.Faults, changesRoles) {

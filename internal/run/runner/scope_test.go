@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/nemesis"
@@ -18,7 +17,7 @@ func TestASystemIsToldWhichMembershipRequestsItLacks(t *testing.T) {
 	system := &systems.Server{Membership: &systems.Membership{AddLearner: change, Promote: change, Move: change}}
 	adviceWith := func(name string) map[string]string {
 		fault, _ := nemesis.Find(name)
-		var scope checker.Scope
+		var scope record.Scope
 		Setup{System: system, Faults: []nemesis.Fault{fault}}.adviseOnMembership(&scope)
 		return scope.NoteKinds
 	}

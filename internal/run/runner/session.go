@@ -148,9 +148,9 @@ func (s *Session) remainder() judge.Remainder {
 			s.rest = append(s.rest, rules.Incident(d, func(at time.Time) time.Duration { return at.Sub(d.At) }))
 		}
 	}
-	var findings []checker.Reason
+	var findings []record.Reason
 	for _, problem := range s.base.info.Problems {
-		findings = append(findings, checker.Reason{Verdict: checker.Harness, Checker: checker.NameHarness, Text: problem})
+		findings = append(findings, record.Reason{Verdict: record.Harness, Checker: checker.NameHarness, Text: problem})
 	}
 	return judge.Remainder{Findings: append(findings, s.base.info.Findings...), Incidents: s.rest, Rules: rules}
 }

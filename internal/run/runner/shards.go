@@ -7,12 +7,12 @@ import (
 	"strings"
 	"sync"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/nemesis"
 )
 
 // ledShards returns the sorted names of the shards that have their own leader. It is empty if one node leads all data.
-func ledShards(round []checker.Observation) (shards []string) {
+func ledShards(round []record.Observation) (shards []string) {
 	for _, o := range round {
 		if o.Role == roleLeader {
 			shards = append(shards, o.Of...)
@@ -23,14 +23,14 @@ func ledShards(round []checker.Observation) (shards []string) {
 }
 
 // leadersOf returns the nodes that claim to lead a shard, with the highest term last.
-func leadersOf(round []checker.Observation, shard string) []string {
+func leadersOf(round []record.Observation, shard string) []string {
 	return leaders(slices.DeleteFunc(slices.Clone(round),
-		func(o checker.Observation) bool { return !slices.Contains(o.Of, shard) }))
+		func(o record.Observation) bool { return !slices.Contains(o.Of, shard) }))
 }
 
 // shardDisagreement returns a message about a shard with several leaders or a node that follows no current leader, or
 // "" if there is neither.
-func shardDisagreement(round []checker.Observation, shards []string) shortfall {
+func shardDisagreement(round []record.Observation, shards []string) shortfall {
 	for _, shard := range shards {
 		if all := leadersOf(round, shard); len(all) > 1 {
 			return shortfall{fmt.Sprintf("%s lead %s", strings.Join(all, " and "), shard), all}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/format"
 	"coup/internal/judge"
@@ -40,7 +40,7 @@ const (
 	NameLiveness   = judge.NameLiveness
 )
 
-func (f Failure) reason() checker.Reason { return judge.SimulatorCheck(f.Check, f.Text, f.At) }
+func (f Failure) reason() record.Reason { return judge.SimulatorCheck(f.Check, f.Text, f.At) }
 
 // settle replaces the wait for health.CatchUp in a Simulation, because the background faults must be stopped, and
 // because a Simulation can check more than its nodes report.

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/nemesis"
 )
@@ -32,7 +33,7 @@ func (s *fakeSimulation) Settle() error {
 
 // try runs a trial, and calls happen at 10 s.
 func try(t *testing.T, o Options, happen func(*fakeSimulation, *fakeFault)) (*fakeSimulation,
-	checker.Evidence, checker.Report) {
+	record.Evidence, checker.Report) {
 	t.Helper()
 	w := &fakeSimulation{fakeWorld: newFakeWorld()}
 	fault := &fakeFault{name: "stop", world: w.fakeWorld}
@@ -46,7 +47,7 @@ func try(t *testing.T, o Options, happen func(*fakeSimulation, *fakeFault)) (*fa
 // world has settled.
 func TestATrialIsAWholeRun(t *testing.T) {
 	w, evidence, report := try(t, testOptions(), func(*fakeSimulation, *fakeFault) {})
-	require.Equal(t, checker.Pass, report.Verdict, "%v", report.Reasons)
+	require.Equal(t, record.Pass, report.Verdict, "%v", report.Reasons)
 	require.NotEmpty(t, evidence.Ops)
 	require.NotEmpty(t, evidence.Faults)
 	require.NotEmpty(t, evidence.Observations)
@@ -59,14 +60,14 @@ func TestATrialIsAWholeRun(t *testing.T) {
 func TestASimulationFailureIsInTheVerdict(t *testing.T) {
 	for _, c := range []struct {
 		check   string
-		verdict checker.Verdict
+		verdict record.Verdict
 		checker string
 	}{
-		{"I7", checker.Violation, NameInvariants},
-		{"L1", checker.Unavailable, NameLiveness},
-		{"L2", checker.Unavailable, NameLiveness},
-		{"L3", checker.Violation, NameLiveness},
-		{"node", checker.Violation, NameProcesses},
+		{"I7", record.Violation, NameInvariants},
+		{"L1", record.Unavailable, NameLiveness},
+		{"L2", record.Unavailable, NameLiveness},
+		{"L3", record.Violation, NameLiveness},
+		{"node", record.Violation, NameProcesses},
 	} {
 		_, evidence, report := try(t, testOptions(), func(w *fakeSimulation, _ *fakeFault) {
 			w.failure, w.ended = &Failure{Check: c.check, Text: "n1 voted twice", At: w.now}, true
@@ -84,22 +85,22 @@ func TestASimulationFailureIsInTheVerdict(t *testing.T) {
 func TestAWorldThatDoesNotSettle(t *testing.T) {
 	_, evidence, report := try(t, testOptions(),
 		func(w *fakeSimulation, _ *fakeFault) { w.unsettled = errors.New("no such node") })
-	require.Equal(t, checker.Harness, report.Verdict)
+	require.Equal(t, record.Harness, report.Verdict)
 	require.Contains(t, report.Reasons[0].Text, "no such node")
 	require.Zero(t, evidence.Timeline.Final)
 }
 
 // Catches a cluster with background faults that is required to make progress like a healthy one.
 func TestBackgroundFaultsExcuseMissingProgress(t *testing.T) {
-	check := func(background ...string) checker.Verdict {
+	check := func(background ...string) record.Verdict {
 		w := &fakeSimulation{fakeWorld: newFakeWorld()}
 		w.at(10*time.Second, func() { w.refuse = func(int) bool { return w.now < 35*time.Second } })
 		trial := Trial{Options: testOptions(), World: w}
 		trial.Options.Trouble = background
 		return trial.Judge(t.Context(), trial.Play(t.Context())).Verdict
 	}
-	require.Equal(t, checker.Unavailable, check())
-	require.Equal(t, checker.Pass, check("crashes"))
+	require.Equal(t, record.Unavailable, check())
+	require.Equal(t, record.Pass, check("crashes"))
 }
 
 // Catches an interrupt that goes unnoticed in virtual time.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 )
 
 const (
@@ -27,9 +27,9 @@ type stallDetector struct {
 	mu     sync.Mutex
 	awake  time.Duration // monotonic time of the last sample, relative to begun
 	day    time.Duration // wall-clock time of the last sample, relative to begun
-	spans  []checker.Span
+	spans  []record.Span
 	total  time.Duration
-	jumps  []checker.Jump
+	jumps  []record.Jump
 	cutOff func() bool // see alsoWhile; may be nil
 }
 
@@ -77,12 +77,12 @@ func (s *stallDetector) note(awake, day time.Duration) {
 		if last := len(s.spans) - 1; cutOff && last >= 0 && s.spans[last].To == s.awake {
 			s.spans[last].To = awake
 		} else {
-			s.spans = append(s.spans, checker.Span{From: s.awake, To: awake})
+			s.spans = append(s.spans, record.Span{From: s.awake, To: awake})
 		}
 		s.total += awake - s.awake
 	}
 	if jump := day - s.day - (awake - s.awake); jump.Abs() >= jumpFrom {
-		s.jumps = append(s.jumps, checker.Jump{At: awake, By: jump})
+		s.jumps = append(s.jumps, record.Jump{At: awake, By: jump})
 	}
 	s.awake, s.day = awake, day
 }
@@ -99,7 +99,7 @@ func (s *stallDetector) Stalled() time.Duration {
 }
 
 // seen returns all stalls and clock jumps so far.
-func (s *stallDetector) seen() ([]checker.Span, []checker.Jump) {
+func (s *stallDetector) seen() ([]record.Span, []record.Jump) {
 	if s == nil {
 		return nil, nil
 	}

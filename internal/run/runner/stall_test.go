@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 )
 
 // A freezer stalls the machine when a step begins.
@@ -43,8 +44,8 @@ func TestAStallExtendsDeadlines(t *testing.T) {
 func TestAFailureDuringAStallIsInconclusive(t *testing.T) {
 	for _, c := range []struct {
 		stalls time.Duration // the stall time in each second
-		want   checker.Verdict
-	}{{920 * time.Millisecond, checker.Inconclusive}, {50 * time.Millisecond, checker.Unavailable}} {
+		want   record.Verdict
+	}{{920 * time.Millisecond, record.Inconclusive}, {50 * time.Millisecond, record.Unavailable}} {
 		w := newFakeWorld()
 		w.leaderless = true
 		var again func()
@@ -54,7 +55,7 @@ func TestAFailureDuringAStallIsInconclusive(t *testing.T) {
 		}
 		again()
 		l, recorded := play(t, w, testOptions(), nil)
-		report := checker.Judge(t.Context(), checker.Evidence{Timeline: l.timeline, Incidents: recorded.incidents},
+		report := checker.Judge(t.Context(), record.Evidence{Timeline: l.timeline, Incidents: recorded.incidents},
 			checker.Options{})
 		require.Equal(t, c.want, report.Verdict, report.Reasons)
 	}
@@ -67,7 +68,7 @@ func TestStallsAndClockJumpsAreDetected(t *testing.T) {
 		s.note(now[0]*time.Millisecond, now[1]*time.Millisecond)
 	}
 	spans, jumps := s.seen()
-	require.Equal(t, []checker.Span{{From: 20 * time.Millisecond, To: 5020 * time.Millisecond}}, spans)
-	require.Equal(t, []checker.Jump{{At: 5030 * time.Millisecond, By: time.Hour}}, jumps)
+	require.Equal(t, []record.Span{{From: 20 * time.Millisecond, To: 5020 * time.Millisecond}}, spans)
+	require.Equal(t, []record.Jump{{At: 5030 * time.Millisecond, By: time.Hour}}, jumps)
 	require.Equal(t, 5*time.Second, s.total)
 }

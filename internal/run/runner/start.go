@@ -9,7 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/model"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/cluster/buildlog"
 	"coup/internal/format"
@@ -54,8 +55,8 @@ func (r *running) startCluster(ctx context.Context) systems.Connection {
 			return nil
 		}
 		if start, is := errors.AsType[*cluster.StartError](err); is &&
-			checker.Excuse(stalls.Stalled(), time.Since(stalls.begun)) == "" {
-			r.info.Findings = append(r.info.Findings, checker.Reason{Verdict: checker.Harness, Checker: NameProcesses,
+			record.BlameStall(stalls.Stalled(), time.Since(stalls.begun)) == "" {
+			r.info.Findings = append(r.info.Findings, record.Reason{Verdict: record.Harness, Checker: NameProcesses,
 				Text:    fmt.Sprintf("%s does not start: %v.", start.Node, start.Err),
 				Details: rundir.LastLogLines(r.dir, start.Node)})
 			return nil
@@ -130,7 +131,7 @@ func (r *running) newRealtimeLoop(ctx, killCtx context.Context, nodes systems.Co
 	world.control = &workloadControl{loop: l, clients: world.Clients, flooder: flood}
 	l.successes.earlier, l.usesDisks = r.info.Check.Servers, r.usesDisks
 	// A lease may end with its connection.
-	if c, ok := nodes.(*renewable); ok && !checker.PropertiesOf(o.Model()).Leases {
+	if c, ok := nodes.(*renewable); ok && !model.PropertiesOf(o.Model()).Leases {
 		l.probe.reconnectClients = c.reconnectClients
 	}
 	l.track(newMismatchProbe(o, l.capabilities))

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/checker/startup"
@@ -65,7 +65,7 @@ func (r *running) watchStart(ctx context.Context, world *realtime, l *loop) (_ c
 		w.facts.ReadyRequest = slices.Contains(s.DeclaredOperations(), "ready")
 	}
 	observe, nodes := world.observe, &inspector{run: r, nodes: map[string]inspection{}}
-	world.observe = func(ctx context.Context, node cluster.Node) checker.Observation {
+	world.observe = func(ctx context.Context, node cluster.Node) record.Observation {
 		o := observe(ctx, node)
 		w.status(node.ID, o.Error)
 		return o

@@ -29,7 +29,7 @@ const (
 // that, because the scheduler prefers a process that mostly sleeps.
 type starvationWatch struct {
 	mu    sync.Mutex
-	spans []checker.Span
+	spans []record.Span
 }
 
 // run samples until ctx is done. now is the run's clock.
@@ -71,7 +71,7 @@ func (s *starvationWatch) add(at, lost time.Duration) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	span := checker.Span{From: max(0, at-lost), To: at}
+	span := record.Span{From: max(0, at-lost), To: at}
 	for len(s.spans) > 0 && s.spans[len(s.spans)-1].To >= span.From {
 		span.From = min(span.From, s.spans[len(s.spans)-1].From)
 		s.spans = s.spans[:len(s.spans)-1]
@@ -79,7 +79,7 @@ func (s *starvationWatch) add(at, lost time.Duration) {
 	s.spans = append(s.spans, span)
 }
 
-func (s *starvationWatch) seen() []checker.Span {
+func (s *starvationWatch) seen() []record.Span {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.spans)
@@ -87,19 +87,19 @@ func (s *starvationWatch) seen() []checker.Span {
 
 // expected is like seen, but adds what later samples may reveal about the time until now. A failure that it confirms
 // stays confirmed.
-func (s *starvationWatch) expected(now time.Duration) []checker.Span {
+func (s *starvationWatch) expected(now time.Duration) []record.Span {
 	spans := s.seen()
 	if len(spans) == 0 || spans[len(spans)-1].To < now-checker.MaxGap {
 		return spans
 	}
-	return append(spans, checker.Span{From: now - starvationLag, To: now})
+	return append(spans, record.Span{From: now - starvationLag, To: now})
 }
 
 // since returns how much the nodes have lost since a time, with an allowance for the samples to come.
 func (s *starvationWatch) since(from time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if lost := record.Overlap(s.spans, checker.Span{From: from, To: checker.Never}); lost > 0 {
+	if lost := record.Overlap(s.spans, record.Span{From: from, To: record.Never}); lost > 0 {
 		return lost + starvationLag
 	}
 	return 0
@@ -110,13 +110,13 @@ type overrun struct{ limit, starved time.Duration }
 
 // overrunFindings returns a doubt for each wait that ended in its extension. The failure was not confirmed, but the
 // system has not shown that it meets the limit either. An early end of the run has a reason of its own.
-func (l *loop) overrunFindings() (found []checker.Reason) {
+func (l *loop) overrunFindings() (found []record.Reason) {
 	if l.broken() || len(l.missed) > 0 {
 		return nil
 	}
 	for _, begun := range slices.Sorted(maps.Keys(l.overruns)) {
 		o := l.overruns[begun]
-		found = append(found, checker.Reason{Verdict: checker.Inconclusive, Checker: NameRun, Doubt: doubt.Starved,
+		found = append(found, record.Reason{Verdict: record.Inconclusive, Checker: NameRun, Doubt: doubt.Starved,
 			Text: fmt.Sprintf("From %s, coup waited for the cluster for more than the limit of %v. However, nodes waited "+
 				"for a CPU for about %v meanwhile, so the failure is not confirmed. Repeat the run on a less busy machine.",
 				format.Time(begun), o.limit.Round(time.Second), o.starved.Round(time.Second))})

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/checker/doubt"
 )
 
@@ -17,13 +18,13 @@ func TestAMissedDeadlineIsConfirmedOnAStarvedMachine(t *testing.T) {
 	const never = time.Hour
 	for name, c := range map[string]struct {
 		lost, leader time.Duration // in each second, and when the cluster gets one
-		want         checker.Verdict
+		want         record.Verdict
 	}{
-		"late with idle CPUs":     {0, leaderBound * 3 / 2, checker.Unavailable},
-		"late with half a CPU":    {time.Second / 2, leaderBound * 3 / 2, checker.Inconclusive},
-		"never with half a CPU":   {time.Second / 2, never, checker.Unavailable},
-		"never with hardly a CPU": {time.Second * 9 / 10, never, checker.Inconclusive},
-		"in time with half a CPU": {time.Second / 2, leaderBound / 2, checker.Pass},
+		"late with idle CPUs":     {0, leaderBound * 3 / 2, record.Unavailable},
+		"late with half a CPU":    {time.Second / 2, leaderBound * 3 / 2, record.Inconclusive},
+		"never with half a CPU":   {time.Second / 2, never, record.Unavailable},
+		"never with hardly a CPU": {time.Second * 9 / 10, never, record.Inconclusive},
+		"in time with half a CPU": {time.Second / 2, leaderBound / 2, record.Pass},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, recorded := newFakeWorld(), &memoryRecorder{}
@@ -38,15 +39,15 @@ func TestAMissedDeadlineIsConfirmedOnAStarvedMachine(t *testing.T) {
 			l.run()
 			require.Less(t, w.now, never)
 			if len(l.missed) == 0 {
-				require.Equal(t, c.want == checker.Pass, len(l.found()) == 0, l.found())
-				require.NotEqual(t, checker.Unavailable, c.want)
+				require.Equal(t, c.want == record.Pass, len(l.found()) == 0, l.found())
+				require.NotEqual(t, record.Unavailable, c.want)
 				return
 			}
-			report := checker.Judge(t.Context(), checker.Evidence{Timeline: l.timeline, Incidents: recorded.incidents,
+			report := checker.Judge(t.Context(), record.Evidence{Timeline: l.timeline, Incidents: recorded.incidents,
 				Starved: l.starvation.seen()}, checker.Options{})
 			require.Equal(t, c.want, report.Verdict, report.Reasons)
-			starved := func(r checker.Reason) bool { return r.Doubt == doubt.Starved }
-			require.Equal(t, c.want == checker.Inconclusive, slices.ContainsFunc(report.Reasons, starved))
+			starved := func(r record.Reason) bool { return r.Doubt == doubt.Starved }
+			require.Equal(t, c.want == record.Inconclusive, slices.ContainsFunc(report.Reasons, starved))
 		})
 	}
 }
@@ -56,5 +57,5 @@ func TestALongWaitForACPUIsCountedOnce(t *testing.T) {
 	s.add(5*time.Second, time.Second/2)
 	s.add(6*time.Second, time.Millisecond)
 	s.add(7*time.Second, 4*time.Second)
-	require.Equal(t, []checker.Span{{From: 3 * time.Second, To: 7 * time.Second}}, s.seen())
+	require.Equal(t, []record.Span{{From: 3 * time.Second, To: 7 * time.Second}}, s.seen())
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
 )
@@ -19,7 +19,7 @@ type poller struct {
 // due returns when the next round begins.
 func (p poller) due() time.Duration {
 	if p.pending {
-		return checker.Never
+		return record.Never
 	}
 	return p.began + p.every
 }
@@ -68,7 +68,7 @@ func (l *loop) observed(round Round) {
 
 // lacks returns why the nodes are not yet in the state that why checks for. If the nodes do not
 // report a leader, it only checks that they all respond.
-func (l *loop) lacks(why func([]checker.Observation) shortfall) shortfall {
+func (l *loop) lacks(why func([]record.Observation) shortfall) shortfall {
 	if !l.traits.Leader {
 		why = unresponsive
 	}

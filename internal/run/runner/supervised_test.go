@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/judge"
 	"coup/nemesis"
@@ -45,5 +45,5 @@ func TestTimeWithoutAConnectionIsOneStall(t *testing.T) {
 		s.note(now, now)
 	}
 	spans, _ := s.seen()
-	require.Equal(t, []checker.Span{{From: 2 * wakeEvery, To: 5 * wakeEvery}}, spans)
+	require.Equal(t, []record.Span{{From: 2 * wakeEvery, To: 5 * wakeEvery}}, spans)
 }

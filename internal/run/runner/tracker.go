@@ -1,7 +1,7 @@
 package runner
 
 import (
-	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/nemesis"
 	"coup/workload"
@@ -13,7 +13,7 @@ type tracker interface {
 	// completed reports the result of a request. done is valid only during the call.
 	completed(request workload.Op, done *history.Op)
 	// observed reports a round of status responses.
-	observed(round []checker.Observation)
+	observed(round []record.Observation)
 	// faulted reports an attempt to inject or heal a fault.
 	faulted(nemesis.Event)
 }
@@ -22,7 +22,7 @@ type tracker interface {
 type nopTracker struct{}
 
 func (nopTracker) completed(workload.Op, *history.Op) {}
-func (nopTracker) observed([]checker.Observation)     {}
+func (nopTracker) observed([]record.Observation)      {}
 func (nopTracker) faulted(nemesis.Event)              {}
 
 // A reviser is a tracker that may change a request of the workload before it is sent.

@@ -28,13 +28,13 @@ type Trial struct {
 }
 
 // Play executes the run. Canceling ctx stops the workload. The evidence is always complete.
-func (t Trial) Play(ctx context.Context) checker.Evidence {
+func (t Trial) Play(ctx context.Context) record.Evidence {
 	records := memoryRecorders.Get().(*memoryRecorder)
 	defer records.reuse()
 	l := newLoop(t.World, t.Options, subject{nodes: names(t.World.Cluster()), capabilities: t.Capabilities},
 		t.Faults, records, nil)
 	l.stop = ctx
-	evidence := checker.Evidence{Plan: t.Options.Spec(t.Faults).Requirements()}
+	evidence := record.Evidence{Plan: t.Options.Spec(t.Faults).Requirements()}
 	for _, fault := range t.Faults {
 		if err := fault.Check(t.World.Cluster()); err != nil {
 			evidence.Problems = append(evidence.Problems, fmt.Sprintf("%s cannot be used on this cluster: %v.", fault.Name, err))
@@ -56,7 +56,7 @@ func (t Trial) Play(ctx context.Context) checker.Evidence {
 
 // Judge runs all checkers on the evidence of Play. It does not test the checkers themselves: call
 // checker.Canary once for any number of trials.
-func (t Trial) Judge(ctx context.Context, evidence checker.Evidence) checker.Report {
+func (t Trial) Judge(ctx context.Context, evidence record.Evidence) checker.Report {
 	options := t.Check
 	options.Workers, options.AutoCompacts = 1, t.Capabilities.AutoCompacts
 	options.AllowNoFaults = options.AllowNoFaults || len(t.Faults) == 0
@@ -71,8 +71,8 @@ func (t Trial) Judge(ctx context.Context, evidence checker.Evidence) checker.Rep
 type memoryRecorder struct {
 	events       []history.Event
 	faults       []nemesis.Event
-	observations []checker.Observation
-	looks        []checker.Look
+	observations []record.Observation
+	looks        []record.Look
 	incidents    []record.Incident
 }
 
@@ -103,13 +103,13 @@ func (t *memoryRecorder) Fault(e nemesis.Event) error {
 }
 
 // Observation implements recorder.
-func (t *memoryRecorder) Observation(o checker.Observation) error {
+func (t *memoryRecorder) Observation(o record.Observation) error {
 	t.observations = append(t.observations, o)
 	return nil
 }
 
 // Look implements recorder.
-func (t *memoryRecorder) Look(look checker.Look) error {
+func (t *memoryRecorder) Look(look record.Look) error {
 	t.looks = append(t.looks, look)
 	return nil
 }
@@ -121,4 +121,4 @@ func (t *memoryRecorder) Incident(incident record.Incident) error {
 }
 
 // Timeline implements recorder.
-func (t *memoryRecorder) Timeline(checker.Timeline) error { return nil }
+func (t *memoryRecorder) Timeline(record.Timeline) error { return nil }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/systems/inprocess"
 	"coup/nemesis"
@@ -19,18 +19,18 @@ import (
 func TestTheVerdictReflectsTheRun(t *testing.T) {
 	for name, c := range map[string]struct {
 		happen func(w *fakeSimulation, interrupt func()) // called at 10 s
-		want   checker.Verdict
+		want   record.Verdict
 	}{
-		"nothing": {func(*fakeSimulation, func()) {}, checker.Pass},
+		"nothing": {func(*fakeSimulation, func()) {}, record.Pass},
 		"a broken invariant": {func(w *fakeSimulation, _ func()) {
 			w.failure, w.ended = &Failure{Check: "I7", Text: "n1 voted twice", At: w.now}, true
-		}, checker.Violation},
-		"what was written is lost": {func(w *fakeSimulation, _ func()) { w.forget = true }, checker.Violation},
+		}, record.Violation},
+		"what was written is lost": {func(w *fakeSimulation, _ func()) { w.forget = true }, record.Violation},
 		"a world that is broken": {func(w *fakeSimulation, _ func()) { w.unsettled = errors.New("no such node") },
-			checker.Harness},
+			record.Harness},
 		"nothing works any more": {func(w *fakeSimulation, _ func()) { w.refuse = func(int) bool { return true } },
-			checker.Unavailable},
-		"an interrupt": {func(_ *fakeSimulation, interrupt func()) { interrupt() }, checker.Inconclusive},
+			record.Unavailable},
+		"an interrupt": {func(_ *fakeSimulation, interrupt func()) { interrupt() }, record.Inconclusive},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -58,7 +58,7 @@ func TestClientsContradictAFalseProof(t *testing.T) {
 	require.NoError(t, err)
 	trial := Trial{Options: testOptions(), Faults: faults, World: &fakeSimulation{fakeWorld: newFakeWorld()}}
 	report := trial.Judge(t.Context(), trial.Play(t.Context()))
-	require.Equal(t, checker.Harness, report.Verdict, "%v", report.Reasons)
+	require.Equal(t, record.Harness, report.Verdict, "%v", report.Reasons)
 	require.Regexp(t, "n1 responded at .* although kill-leader had stopped it", report.Reasons[0].Text)
 }
 
@@ -124,7 +124,7 @@ func TestANodeThatRefusesTheArgumentsOfItsFile(t *testing.T) {
 			continue
 		}
 		require.NoError(t, err)
-		require.Equal(t, checker.Harness, done.Report.Verdict)
+		require.Equal(t, record.Harness, done.Report.Verdict)
 	}
 }
 
@@ -143,6 +143,6 @@ func TestACrashIsInTheVerdict(t *testing.T) {
 		Start: func(context.Context, cluster.Options) (cluster.Cluster, error) { return crashing{}, nil },
 	}, nil)
 	require.NoError(t, err)
-	require.Equal(t, checker.Violation, done.Report.Verdict, "%v", done.Report.Reasons)
+	require.Equal(t, record.Violation, done.Report.Verdict, "%v", done.Report.Reasons)
 	require.Contains(t, done.Report.Reasons[0].Text, "n1 exited unexpectedly")
 }

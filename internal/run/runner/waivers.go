@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/results/rundir"
 	"coup/systems"
 )
@@ -30,11 +30,11 @@ func definitionsOf(system systems.System) map[string]string {
 }
 
 // untestedFaults returns a finding for each fault that the command requires, and that the run must skip.
-func (s Setup) untestedFaults() (findings []checker.Reason) {
+func (s Setup) untestedFaults() (findings []record.Reason) {
 	for _, l := range s.Skipped {
 		if l.Waiver != "" {
 			reason := strings.TrimPrefix(l.Reason.Error(), l.Fault.Label()+" ")
-			findings = append(findings, checker.Reason{Verdict: checker.Inconclusive, Checker: NameRun, Waiver: l.Waiver,
+			findings = append(findings, record.Reason{Verdict: record.Inconclusive, Checker: NameRun, Waiver: l.Waiver,
 				Text: fmt.Sprintf("The required fault %s was not tested. It %s.", l.Fault.Label(), reason)})
 		}
 	}

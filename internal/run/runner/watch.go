@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/nemesis"
 	"coup/workload"
@@ -38,7 +38,7 @@ func (l *watchLog) setTime(now time.Duration) {
 }
 
 // observed replaces the status of all nodes.
-func (l *watchLog) observed(round []checker.Observation) {
+func (l *watchLog) observed(round []record.Observation) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	nodes := make([]nemesis.WatchedNode, len(round))

@@ -26,7 +26,7 @@ import (
 	"context"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/nemesis"
@@ -70,11 +70,11 @@ type Injected struct {
 }
 
 // excuse describes a machine stall that may explain why the action failed, or returns "" if there was none.
-func (i Injected) excuse() string { return checker.Excuse(i.Stalled, i.End-i.Start) }
+func (i Injected) excuse() string { return record.BlameStall(i.Stalled, i.End-i.Start) }
 
 // A Round is the status of all nodes at one time, together with all exits so far.
 type Round struct {
-	Nodes []checker.Observation // in the order of the nodes
+	Nodes []record.Observation // in the order of the nodes
 	// Present lists the nodes that clients can use. It is nil if the set of nodes never changes.
 	Present []string
 	Deaths  []cluster.Death // all unexpected exits so far, unless the cluster reports them itself

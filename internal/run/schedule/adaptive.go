@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge"
 	"coup/internal/random"
 	"coup/nemesis"
@@ -34,12 +34,12 @@ type adaptive struct {
 	inEpisode    bool            // its first move has been made
 	cued         time.Duration   // when the cue of the next move was met; 0 until then
 
-	oneServer    bool                  // see Baseline
-	reachesShare bool                  // the workload reaches minSuccessShare when no fault is injected
-	observations []checker.Observation // show whether a required fault hit its intended target
-	misses       map[string]int        // attempts in a row that had no proven effect, by fault
-	followUps    int                   // those with a proven effect
-	unavailable  []string              // follow-ups that a strategy asked for, but that the run does not have
+	oneServer    bool                 // see Baseline
+	reachesShare bool                 // the workload reaches minSuccessShare when no fault is injected
+	observations []record.Observation // show whether a required fault hit its intended target
+	misses       map[string]int       // attempts in a row that had no proven effect, by fault
+	followUps    int                  // those with a proven effect
+	unavailable  []string             // follow-ups that a strategy asked for, but that the run does not have
 
 	maintained        map[string]bool // the maintenance operations that have succeeded
 	failedMaintenance map[string]int  // faults in which the others did not

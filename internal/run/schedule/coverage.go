@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/progress"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/judge"
 	"coup/nemesis"
@@ -14,13 +16,13 @@ import (
 type coverage struct {
 	options    checker.Options
 	background bool // there are background faults
-	plans      []checker.Plan
-	rows       map[string]*checker.CoverageRow // by fault
-	repeats    map[string]int                  // by fault
+	plans      []record.Plan
+	rows       map[string]*progress.CoverageRow // by fault
+	repeats    map[string]int                   // by fault
 
-	past     checker.Evidence                // the healed faults, the observations, and a sample of the successes
-	sampled  map[sample]time.Duration        // completion time of the latest sampled operation of each kind
-	progress map[int]*checker.WindowProgress // of the active faults, by ID
+	past     record.Evidence                  // the healed faults, the observations, and a sample of the successes
+	sampled  map[sample]time.Duration         // completion time of the latest sampled operation of each kind
+	progress map[int]*progress.WindowProgress // of the active faults, by ID
 }
 
 // A sample is a kind of successful operation. coverage keeps at most one of each kind per pollInterval.
@@ -31,10 +33,10 @@ type sample struct {
 
 func newCoverage(spec Spec, run Run) *coverage {
 	c := &coverage{options: run.Coverage, background: spec.Background, plans: spec.Requirements(),
-		rows: map[string]*checker.CoverageRow{}, repeats: map[string]int{}, sampled: map[sample]time.Duration{},
-		progress: map[int]*checker.WindowProgress{}}
+		rows: map[string]*progress.CoverageRow{}, repeats: map[string]int{}, sampled: map[sample]time.Duration{},
+		progress: map[int]*progress.WindowProgress{}}
 	for _, p := range c.plans {
-		c.rows[p.Fault] = &checker.CoverageRow{Fault: p.Fault, KeepsQuorum: p.KeepsQuorum, Under: checker.Tries{}}
+		c.rows[p.Fault] = &progress.CoverageRow{Fault: p.Fault, KeepsQuorum: p.KeepsQuorum, Under: progress.Tries{}}
 	}
 	return c
 }
@@ -64,7 +66,7 @@ func (c *coverage) invoked(lanes []*Lane) func(*history.Op, time.Duration) {
 				continue
 			}
 			if c.progress[a.Install.ID] == nil {
-				c.progress[a.Install.ID] = new(checker.WindowProgress)
+				c.progress[a.Install.ID] = new(progress.WindowProgress)
 			}
 			c.progress[a.Install.ID].Take(op, true)
 		}
@@ -96,9 +98,9 @@ func (c *coverage) healed(install, heal nemesis.Event) {
 	if row := c.rows[install.Fault]; row.Windows > 1 {
 		row.Windows--
 	} else {
-		*row = checker.CoverageRow{Fault: row.Fault, KeepsQuorum: row.KeepsQuorum, Under: checker.Tries{}}
+		*row = progress.CoverageRow{Fault: row.Fault, KeepsQuorum: row.KeepsQuorum, Under: progress.Tries{}}
 	}
 }
 
 // unmet reports whether the coverage of a fault is not sufficient yet.
-func (c *coverage) unmet(p checker.Plan) bool { return checker.Unmet(p, *c.rows[p.Fault], c.options) }
+func (c *coverage) unmet(p record.Plan) bool { return checker.Unmet(p, *c.rows[p.Fault], c.options) }

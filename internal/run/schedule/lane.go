@@ -3,7 +3,8 @@ package schedule
 import (
 	"time"
 
-	"coup/checker"
+	"coup/checker/progress"
+	"coup/checker/record"
 	"coup/nemesis"
 	"coup/nemesis/strategy"
 	"coup/workload"
@@ -26,8 +27,8 @@ type Lane struct {
 // An Active is a fault that has been injected and not yet healed.
 type Active struct {
 	Install nemesis.Event
-	Fault   checker.Fault // the checkers' view of it so far
-	Healing bool          // healing has begun
+	Fault   record.Fault // the checkers' view of it so far
+	Healing bool         // healing has begun
 	// Incomplete is true while a fault that proceeds in steps has yet to reach all of its targets. Stepped is when the
 	// latest of those steps ended, or 0.
 	Incomplete bool
@@ -62,7 +63,7 @@ func (l *Lane) advance() {
 // Serving returns the nodes that must still serve during the active faults of the lanes. It returns nil if those faults
 // may leave no healthy majority.
 func Serving(nodes []string, lanes []*Lane, faults map[string]nemesis.Fault) []string {
-	var active []checker.Fault
+	var active []record.Fault
 	for _, l := range lanes {
 		if l.Active == nil {
 			continue
@@ -72,5 +73,5 @@ func Serving(nodes []string, lanes []*Lane, faults map[string]nemesis.Fault) []s
 		}
 		active = append(active, l.Active.Fault)
 	}
-	return checker.Serving(nodes, active)
+	return progress.Serving(nodes, active)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/nemesis"
 )
 
@@ -56,7 +57,7 @@ func (f *fixed) extends(l *Lane, now time.Duration) bool {
 	case now >= f.start+l.current.HealAt+maxExtension*(l.current.HealAt-l.current.At):
 		return false
 	}
-	i := slices.IndexFunc(f.coverage.plans, func(p checker.Plan) bool { return p.Fault == l.current.Fault })
+	i := slices.IndexFunc(f.coverage.plans, func(p record.Plan) bool { return p.Fault == l.current.Fault })
 	plan := f.coverage.plans[i]
 	plan.Joint = false // a longer fault does not help with joint-consensus coverage
 	return f.coverage.unmet(plan)
@@ -70,9 +71,9 @@ func (f *fixed) repeatUntested(now time.Duration) bool {
 	}
 	c := f.coverage
 	untested := slices.DeleteFunc(slices.Clone(c.plans),
-		func(p checker.Plan) bool { return !c.unmet(p) && !f.tour.unfinished(p.Fault) })
+		func(p record.Plan) bool { return !c.unmet(p) && !f.tour.unfinished(p.Fault) })
 	// Start with the least repeated fault, so that one whose coverage never suffices does not take all the time.
-	slices.SortStableFunc(untested, func(a, b checker.Plan) int { return c.repeats[a.Fault] - c.repeats[b.Fault] })
+	slices.SortStableFunc(untested, func(a, b record.Plan) int { return c.repeats[a.Fault] - c.repeats[b.Fault] })
 	for _, p := range untested {
 		for _, l := range f.lanes {
 			if (l.Class == "" || l.Class == f.faults[p.Fault].Class) && l.Idle() && l.exhausted() {

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/progress"
+	"coup/checker/record"
 	"coup/history"
 	"coup/nemesis"
 	"coup/nemesis/strategy"
@@ -18,20 +20,20 @@ type pacer struct {
 	spec   Spec
 	run    Run
 	faults map[string]nemesis.Fault
-	plans  map[string]checker.Plan
+	plans  map[string]record.Plan
 	lane   *Lane
 	load   loadShape
 	start  time.Duration // when the workload began
 
 	hold     strategy.Hold // of the current fault
-	window   checker.CoverageRow
+	window   progress.CoverageRow
 	tested   bool             // window has enough operations
 	previous nemesis.Event    // the latest install event
 	targets  map[int][]string // by fault ID
 	injected map[string]int   // faults with a proven effect, by name
 
 	status   Status
-	progress progress        // since the current hold began to count, or since the last healing
+	progress clientProgress  // since the current hold began to count, or since the last healing
 	failover time.Duration   // from a fault of the leader to the next successful write, as measured
 	lastOK   time.Duration   // when an operation last succeeded
 	ok, all  int             // successful and completed operations
@@ -41,7 +43,7 @@ type pacer struct {
 }
 
 func newPacer(spec Spec, run Run) pacer {
-	p := pacer{spec: spec, run: run, faults: spec.ByName(), plans: map[string]checker.Plan{}, lane: new(Lane),
+	p := pacer{spec: spec, run: run, faults: spec.ByName(), plans: map[string]record.Plan{}, lane: new(Lane),
 		load: loadShape{notify: run.Notify, mayChangeRate: spec.Bursts}, targets: map[int][]string{},
 		injected: map[string]int{}, status: Status{Nodes: run.Nodes}, progress: newProgress(0)}
 	for _, plan := range spec.Requirements() {
@@ -102,9 +104,9 @@ func (p *pacer) Injected(l *Lane, e nemesis.Event, _ time.Duration) {
 		p.load.endFocusAt(workload.Never)
 	}
 	p.previous, p.targets[e.ID], p.progress = e, e.Targets, newProgress(e.End+p.hold.AtLeast)
-	p.window, p.tested = checker.CoverageRow{Fault: e.Fault, KeepsQuorum: p.plans[e.Fault].KeepsQuorum, Windows: 1,
+	p.window, p.tested = progress.CoverageRow{Fault: e.Fault, KeepsQuorum: p.plans[e.Fault].KeepsQuorum, Windows: 1,
 		Owed:  1,
-		Under: checker.Tries{}}, false
+		Under: progress.Tries{}}, false
 }
 
 // healAt returns when to heal the active fault, which stays until earliest in any case. A fault that leaves a quorum is
@@ -172,7 +174,7 @@ func (p *pacer) completed(op *history.Op, now time.Duration) {
 	}
 	if p.hold.Tested && !p.tested {
 		p.window.Met(op, true)
-		plan := checker.Plan{Fault: p.window.Fault, Count: 1, KeepsQuorum: p.window.KeepsQuorum}
+		plan := record.Plan{Fault: p.window.Fault, Count: 1, KeepsQuorum: p.window.KeepsQuorum}
 		p.tested = !checker.Unmet(plan, p.window, p.run.Coverage)
 	}
 }

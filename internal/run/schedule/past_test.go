@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/nemesis"
 	"coup/nemesis/strategy"
@@ -48,7 +48,7 @@ func TestAFollowUpWaitsForTheProbeIfANodeIsSilent(t *testing.T) {
 		}, true},
 		"aimed at its recovery": {strategy.WhenHealed, func(*adaptive) {}, false},
 		"another node is silent": {strategy.WhenHealed, func(a *adaptive) {
-			a.status.Responses = []checker.Observation{{Node: "n3", Asked: now, Error: "timeout"}}
+			a.status.Responses = []record.Observation{{Node: "n3", Asked: now, Error: "timeout"}}
 		}, true},
 	} {
 		for _, healthy := range []bool{false, true} {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/catchup"
 	"coup/nemesis/strategy"
@@ -24,8 +25,8 @@ const (
 // roundReadTime is how long clients get to read from the victims of a round, once all have recovered.
 const roundReadTime = 500 * time.Millisecond
 
-// progress records the activity of clients and nodes since a point in time.
-type progress struct {
+// clientProgress records the activity of clients and nodes since a point in time.
+type clientProgress struct {
 	since   time.Duration
 	ok      int
 	writes  int
@@ -38,11 +39,11 @@ type progress struct {
 	caughtUp bool // in the latest round all nodes answered, agreed on a leader and had reached target
 }
 
-func newProgress(since time.Duration) progress {
-	return progress{since: since, served: map[string]bool{}, ignores: map[string]bool{}}
+func newProgress(since time.Duration) clientProgress {
+	return clientProgress{since: since, served: map[string]bool{}, ignores: map[string]bool{}}
 }
 
-func (p *progress) completed(op *history.Op) {
+func (p *clientProgress) completed(op *history.Op) {
 	if op.Invoke < p.since || op.Outcome != history.OK {
 		return
 	}
@@ -54,14 +55,14 @@ func (p *progress) completed(op *history.Op) {
 }
 
 // noteSilence records whether a node has responded to a change in time. A refusal is a response.
-func (p *progress) noteSilence(op *history.Op, timeout time.Duration) {
+func (p *clientProgress) noteSilence(op *history.Op, timeout time.Duration) {
 	if op.Invoke >= p.since && op.F.Changes() {
 		p.ignores[op.Asked] = op.Outcome != history.OK && op.Return-op.Invoke >= timeout*3/4 // clients give up early
 	}
 }
 
 // observe records a round of observations. agreed means that all nodes responded and follow one leader.
-func (p *progress) observe(round []checker.Observation, agreed bool) {
+func (p *clientProgress) observe(round []record.Observation, agreed bool) {
 	if len(round) == 0 || round[0].Asked < p.since {
 		return
 	}
@@ -71,7 +72,7 @@ func (p *progress) observe(round []checker.Observation, agreed bool) {
 		}
 	}
 	p.observed = true
-	lags := func(o checker.Observation) bool { return !p.target.Reached(o.Applied) }
+	lags := func(o record.Observation) bool { return !p.target.Reached(o.Applied) }
 	p.caughtUp = agreed && !slices.ContainsFunc(round, lags)
 }
 
@@ -109,7 +110,7 @@ func (p *pacer) mayHang(cue strategy.Cue) bool {
 			return false
 		}
 		unserved := !p.progress.served[node]
-		unresponsive := slices.ContainsFunc(p.status.Responses, func(o checker.Observation) bool {
+		unresponsive := slices.ContainsFunc(p.status.Responses, func(o record.Observation) bool {
 			return o.Node == node && o.Error != "" && o.Asked >= p.progress.since
 		})
 		return p.progress.ignores[node] || unserved && (unresponsive || target && p.servers[node])

@@ -16,7 +16,7 @@ func TestEpisodesAndTheFollowUpsOfRoundsWaitForTheProbe(t *testing.T) {
 	for _, round := range []*nemesis.Combination{nil, {}} {
 		healthy := false
 		p := pacer{run: Run{Healthy: func(time.Duration, Recovery) bool { return healthy }},
-			progress: progress{ok: minOK, writes: minWrites, observed: true, caughtUp: true}}
+			progress: clientProgress{ok: minOK, writes: minWrites, observed: true, caughtUp: true}}
 		p.previous.Combination = round
 		require.False(t, p.recovered(time.Hour))
 		require.Equal(t, round == nil, p.serving(time.Hour, nil))

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/nemesis"
 	"coup/workload"
@@ -26,7 +27,7 @@ func playReproduction(t *testing.T, recorded, repeated []nemesis.Planned, durati
 	for now := time.Millisecond; now < 5*time.Minute; now += time.Millisecond {
 		if now%writeEvery == 0 && !down(len(played)) {
 			s.Invoked()(&history.Op{F: history.Write, Outcome: history.OK, Invoke: now, Asked: "n1"}, now)
-			s.Polled(Status{Nodes: nodes, Responses: []checker.Observation{{Node: "n1", Asked: now}}, Agreed: true})
+			s.Polled(Status{Nodes: nodes, Responses: []record.Observation{{Node: "n1", Asked: now}}, Agreed: true})
 		}
 		if s.Over(now, now >= duration) {
 			return played, now

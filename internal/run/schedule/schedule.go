@@ -39,6 +39,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/nemesis"
@@ -103,11 +104,11 @@ type Baseline struct {
 
 // A Status is the state of the cluster after a round of status requests.
 type Status struct {
-	Nodes     []string              // the nodes that clients use
-	Responses []checker.Observation // one for each node
-	Changes   []checker.Observation // the responses that differ from the node's previous one
-	Agreed    bool                  // all nodes responded and follow one leader
-	SelfExits int                   // leaders that have exited at their leadership limit
+	Nodes     []string             // the nodes that clients use
+	Responses []record.Observation // one for each node
+	Changes   []record.Observation // the responses that differ from the node's previous one
+	Agreed    bool                 // all nodes responded and follow one leader
+	SelfExits int                  // leaders that have exited at their leadership limit
 }
 
 // A Summary is what a schedule adds to the verdict of a run that was not cut short.

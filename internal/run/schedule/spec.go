@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/checker/excuses"
 	"coup/internal/faultspec"
 	"coup/internal/random"
@@ -85,14 +85,14 @@ func (s Spec) KeepsQuorum(f nemesis.Fault) bool {
 }
 
 // Requirements returns the coverage that the verdict requires of each fault type.
-func (s Spec) Requirements() []checker.Plan {
+func (s Spec) Requirements() []record.Plan {
 	counts := map[string]int{}
 	for _, planned := range s.Plan() {
 		counts[planned.Fault]++
 	}
-	plans := []checker.Plan{}
+	plans := []record.Plan{}
 	for _, f := range s.Faults {
-		p := checker.Plan{Fault: f.Name, Count: counts[f.Name], Joint: f.CountsJoint, KeepsQuorum: s.KeepsQuorum(f)}
+		p := record.Plan{Fault: f.Name, Count: counts[f.Name], Joint: f.CountsJoint, KeepsQuorum: s.KeepsQuorum(f)}
 		if p.KeepsQuorum && slices.Contains(s.MayBlock, f.Name) {
 			p.KeepsQuorum, p.MayBlock = false, true
 		}

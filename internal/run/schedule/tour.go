@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/nemesis/faultname"
 	"coup/internal/random"
@@ -38,7 +39,7 @@ func newTour(spec Spec, run Run) tour {
 	faults, plans, failover := spec.ByName(), spec.Requirements(), false
 	for _, name := range slices.Concat(failoverFaults, nemesis.Names(spec.Faults)) {
 		f := faults[name]
-		required := func(p checker.Plan) bool { return p.Fault == name && p.Count > 0 && (p.KeepsQuorum || f.Custom()) }
+		required := func(p record.Plan) bool { return p.Fault == name && p.Count > 0 && (p.KeepsQuorum || f.Custom()) }
 		if canTour(f) && (f.Custom() || !failover) && slices.ContainsFunc(plans, required) {
 			t.unvisited[name], failover = run.Nodes, failover || !f.Custom()
 		}

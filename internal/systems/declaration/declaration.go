@@ -6,7 +6,7 @@ import (
 	"cmp"
 	"slices"
 
-	"coup/checker"
+	"coup/checker/model"
 	"coup/history"
 	"coup/internal/checker/guarantee"
 	"coup/workload"
@@ -20,9 +20,9 @@ func Applies(key, workloadName string) bool {
 	}
 	switch key {
 	case "isolation":
-		return slices.Contains(checker.Does(w.Model()), history.Txn)
+		return slices.Contains(model.Does(w.Model()), history.Txn)
 	case "consistency":
 		return guarantee.AppliesTo(w.Model())
 	}
-	return slices.Contains(checker.Does(w.Model()), history.Dequeue)
+	return slices.Contains(model.Does(w.Model()), history.Dequeue)
 }

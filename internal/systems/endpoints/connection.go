@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/checker/txn"
 	"coup/cluster"
 	"coup/history"
@@ -27,7 +27,7 @@ type connection struct {
 }
 
 // Observe implements systems.Connection.
-func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
+func (c *connection) Observe(ctx context.Context, node cluster.Node) record.Observation {
 	o := c.Connection.Observe(ctx, node)
 	t := c.system.target(node.ID)
 	t.observed(o)
@@ -46,7 +46,7 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 
 // leader records a status, and returns the first writer that is a primary, or "". Several may be, if they are names for
 // the same server, or if all servers accept writes.
-func (c *connection) leader(o checker.Observation) string {
+func (c *connection) leader(o record.Observation) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.primaries[o.Node] = o.Role == "leader"

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/systems"
@@ -128,18 +128,18 @@ func (l *link) status(ctx context.Context) (status, error) {
 
 // Observe implements systems.Connection. The request goes on after ctx has ended, because connecting to a distant
 // server may take longer than any one round of status requests.
-func (d *direct) Observe(ctx context.Context, node cluster.Node) checker.Observation {
-	silent := checker.Observation{Node: node.ID, Error: "timeout: no response to a status request"}
+func (d *direct) Observe(ctx context.Context, node cluster.Node) record.Observation {
+	silent := record.Observation{Node: node.ID, Error: "timeout: no response to a status request"}
 	var l *link
 	select {
 	case l = <-d.observers[node.ID]:
 	case <-ctx.Done():
 		return silent
 	}
-	result := make(chan checker.Observation, 1)
+	result := make(chan record.Observation, 1)
 	d.requests.Go(func() {
 		defer func() { d.observers[node.ID] <- l }()
-		o := checker.Observation{Node: node.ID}
+		o := record.Observation{Node: node.ID}
 		fresh := d.sighting(node.ID)
 		switch st, err := l.status(d.ended); {
 		case err != nil:

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/systems/sqlclient"
@@ -164,7 +164,7 @@ func (s *System) connectSQL(o systems.Settings, namespace string) (_ *sqlConnect
 }
 
 // Observe implements systems.Connection. A primary counts as silent until the tables have been created there.
-func (c *sqlConnection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
+func (c *sqlConnection) Observe(ctx context.Context, node cluster.Node) record.Observation {
 	o := c.direct.Observe(ctx, node)
 	if o.Role != "leader" || c.hasTables.Load() {
 		return o

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"coup/checker"
+	"coup/checker/model"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/secret"
@@ -131,7 +131,7 @@ func (s *System) Check(o systems.Settings) error {
 		}
 	}
 	if load, err := workload.Find(o.Workload); err == nil && s.targets[len(s.targets)-1].Reader &&
-		!slices.ContainsFunc(checker.Does(load.Model()), func(f history.F) bool { return f == history.Txn || !f.Changes() }) {
+		!slices.ContainsFunc(model.Does(load.Model()), func(f history.F) bool { return f == history.Txn || !f.Changes() }) {
 		return &systems.OptionError{Option: "readers", Problem: "the workload " + load.Name() + " has no reads: omit it"}
 	}
 	sql := o.Workload == sqlspec.Workload && !workload.IsUserDefined(o.Workload)

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 )
 
@@ -89,7 +89,7 @@ func (t *target) asNode() cluster.Node {
 }
 
 // observed records the result of a status request to the current address.
-func (t *target) observed(o checker.Observation) {
+func (t *target) observed(o record.Observation) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.silent, t.primary = o.Error != "", o.Role == "leader" && !t.Reader

@@ -6,7 +6,7 @@ import (
 	"context"
 	"sync"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/systems"
@@ -42,8 +42,8 @@ func (*Registers) Close()                      {}
 func (r *Registers) Connect(systems.Settings, func() []cluster.Node) (systems.Connection, error) {
 	return r, nil
 }
-func (*Registers) Observe(_ context.Context, node cluster.Node) checker.Observation {
-	return checker.Observation{Node: node.ID}
+func (*Registers) Observe(_ context.Context, node cluster.Node) record.Observation {
+	return record.Observation{Node: node.ID}
 }
 
 // Do implements workload.Client.

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/workload/sqlspec"
 	"coup/systems"
@@ -197,15 +197,15 @@ func (c *Connection) setUp(node cluster.Node) (*features, error) {
 var errReadOnly = errors.New("the node is read-only")
 
 // Observe implements systems.Connection.
-func (c *Connection) Observe(ctx context.Context, node cluster.Node) checker.Observation {
+func (c *Connection) Observe(ctx context.Context, node cluster.Node) record.Observation {
 	c.mu.Lock()
 	idle := c.node(node.ID).observer
 	c.mu.Unlock()
-	observed := make(chan checker.Observation, 1)
+	observed := make(chan record.Observation, 1)
 	select {
 	case held := <-idle:
 		c.workers.Go(func() {
-			var o checker.Observation
+			var o record.Observation
 			o, held = c.observe(held, node)
 			idle <- held
 			observed <- o
@@ -216,12 +216,12 @@ func (c *Connection) Observe(ctx context.Context, node cluster.Node) checker.Obs
 	case o := <-observed:
 		return o
 	case <-ctx.Done():
-		return checker.Observation{Node: node.ID, Error: "no response in time"}
+		return record.Observation{Node: node.ID, Error: "no response in time"}
 	}
 }
 
 // observe uses held, or a new session if that is nil. It returns the session to use next time.
-func (c *Connection) observe(held session, node cluster.Node) (checker.Observation, session) {
+func (c *Connection) observe(held session, node cluster.Node) (record.Observation, session) {
 	ctx, cancel := context.WithTimeout(c.ended, observeTimeout)
 	defer cancel()
 	s := &script{ctx: ctx, config: &c.db.config, session: held}
@@ -230,7 +230,7 @@ func (c *Connection) observe(held session, node cluster.Node) (checker.Observati
 			c.noteLogin(node.ID, nil)
 		}
 	}
-	o, readOnly := checker.Observation{Node: node.ID}, s.isReadOnly()
+	o, readOnly := record.Observation{Node: node.ID}, s.isReadOnly()
 	if !readOnly {
 		c.ready(s, node)
 	}

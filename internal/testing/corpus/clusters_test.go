@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/search"
 	"coup/internal/judge"
 	"coup/internal/judge/clusters"
@@ -49,7 +50,7 @@ func requireSameVerdictInAnyCluster(t *testing.T, want checker.Report) {
 			if err != nil {
 				return runner.Conclusion{}, err
 			}
-			result := runner.Conclusion{Dir: run.Dir(), Report: checker.Report{Verdict: checker.Pass}}
+			result := runner.Conclusion{Dir: run.Dir(), Report: checker.Report{Verdict: record.Pass}}
 			if m.Number == c.fails || m.Role == clusters.Confirmation {
 				result.Report = want
 			}
@@ -70,9 +71,9 @@ func requireSameVerdictInAnyCluster(t *testing.T, want checker.Report) {
 }
 
 // requireVerdictOfClusters checks a default run with additional clusters, after replacing their stored result.
-func requireVerdictOfClusters(t *testing.T, dir string, want checker.Verdict) {
+func requireVerdictOfClusters(t *testing.T, dir string, want record.Verdict) {
 	_, err := rundir.Amend(dir, func(info *rundir.Info) {
-		info.Supplement(nil, []checker.Reason{{Verdict: checker.Harness, Checker: checker.NameRun, In: "."}})
+		info.Supplement(nil, []record.Reason{{Verdict: record.Harness, Checker: checker.NameRun, In: "."}})
 	})
 	require.NoError(t, err)
 	got, err := search.Check(t.Context(), dir)

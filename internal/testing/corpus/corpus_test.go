@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	_ "coup/examples/reservations" // registers the workload of one run
 	"coup/internal/campaign/search"
 	"coup/internal/campaign/soak"
@@ -25,7 +26,7 @@ import (
 
 // An expectation is the correct result of a stored run.
 type expectation struct {
-	Verdict  checker.Verdict
+	Verdict  record.Verdict
 	Failures []string // signatures, in the order of the report
 	Doubts   []string // optional, and only for one cluster: rules that must be among its reasons
 	Suspects []string // optional: the ID of the first suspect and the causes of each failure
@@ -33,7 +34,7 @@ type expectation struct {
 }
 
 // assertVerdict also compares the doubts, because a mere gap in coverage would hide that a rule no longer works.
-func (want expectation) assertVerdict(t *testing.T, verdict checker.Verdict, reasons []checker.Reason) {
+func (want expectation) assertVerdict(t *testing.T, verdict record.Verdict, reasons []record.Reason) {
 	assert.Equal(t, want.Verdict, verdict, "%+v", reasons)
 	var doubts []string
 	for _, r := range reasons {
@@ -77,7 +78,7 @@ func TestRunsAreJudgedAsExpected(t *testing.T) {
 			}
 			requireWordingIsIgnored(t, dir, got)
 			requireSameVerdictInAnyCluster(t, got)
-			if got.Verdict == checker.Pass {
+			if got.Verdict == record.Pass {
 				checkProperties(t, dir, got)
 			}
 		})
@@ -113,7 +114,7 @@ func requireWordingIsIgnored(t *testing.T, dir string, want checker.Report) {
 	}
 	got := checker.Judge(t.Context(), evidence, info.CheckOptions())
 	for _, r := range got.Reasons {
-		if r.Verdict == checker.Violation || r.Verdict == checker.Unavailable {
+		if r.Verdict == record.Violation || r.Verdict == record.Unavailable {
 			require.NotNil(t, r.Anomaly, "this text would have to be parsed: %s", r.Text)
 		}
 	}
@@ -126,7 +127,7 @@ func requireWordingIsIgnored(t *testing.T, dir string, want checker.Report) {
 	require.Equal(t, identities(want.DistinctFailures), identities(judge.Failures(recorded, got.Reasons)))
 }
 
-func garble(reasons []checker.Reason) {
+func garble(reasons []record.Reason) {
 	for i := range reasons {
 		reasons[i].Text = "Lorem ipsum."
 		garble(reasons[i].Omitted)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/judge"
 	"coup/internal/results/rundir"
@@ -27,6 +27,6 @@ func TestImagesAreJudgedFromTheirFacts(t *testing.T) {
 		r, err := rundir.Read(dir)
 		require.NoError(t, err)
 		change(&r)
-		require.Equal(t, checker.Inconclusive, judge.Verdict(t.Context(), r, judge.Options{Quick: true}).Report.Verdict, name)
+		require.Equal(t, record.Inconclusive, judge.Verdict(t.Context(), r, judge.Options{Quick: true}).Report.Verdict, name)
 	}
 }

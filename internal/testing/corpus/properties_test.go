@@ -52,7 +52,7 @@ var adverseFacts = map[string]func(r *rundir.Record, op *history.Op){
 		addFault(r, op, nemesis.Outcome{Result: nemesis.ResultSkipped, Refused: true, Reason: "it is locked"})
 	},
 	"failed image": func(r *rundir.Record, op *history.Op) {
-		image := rundir.ImageFailure{Failure: checker.Failure{Verdict: checker.Violation, Signature: "lost write",
+		image := rundir.ImageFailure{Failure: checker.Failure{Verdict: record.Violation, Signature: "lost write",
 			At: op.Return, Proof: []string{"A write was lost."}}}
 		r.Info.ImageFailures, r.Info.Findings = append(r.Info.ImageFailures, image), append(r.Info.Findings, image.Reason())
 	},
@@ -74,7 +74,7 @@ func addIncident(r *rundir.Record, op *history.Op, i record.Incident) {
 const addedFault = "added"
 
 func addFault(r *rundir.Record, op *history.Op, outcome nemesis.Outcome) {
-	r.Info.Plan = append(r.Info.Plan, checker.Plan{Fault: addedFault, Optional: true})
+	r.Info.Plan = append(r.Info.Plan, record.Plan{Fault: addedFault, Optional: true})
 	e := nemesis.Event{ID: 1 << 20, Fault: addedFault, Phase: nemesis.Install, Start: op.Invoke, End: op.Return,
 		Outcome: outcome}
 	if r.Faults = append(r.Faults, e); outcome.Result != nemesis.ResultSkipped {
@@ -85,14 +85,14 @@ func addFault(r *rundir.Record, op *history.Op, outcome nemesis.Outcome) {
 
 // calmOperations returns the later half of the successes before the first fault, except those during a stall.
 func calmOperations(r rundir.Record) (calm []*history.Op) {
-	end, stalls := r.Info.Timeline.Quiet, checker.Evidence{Stalls: r.Info.Stalls}
+	end, stalls := r.Info.Timeline.Quiet, record.Evidence{Stalls: r.Info.Stalls}
 	for _, e := range r.Faults {
 		if !e.InFirstStart() {
 			end = min(end, e.Start)
 		}
 	}
 	for i, op := range r.Ops {
-		if op.Outcome == history.OK && op.Return < end && stalls.Stalled(checker.Span{From: op.Invoke, To: op.Return}) == 0 {
+		if op.Outcome == history.OK && op.Return < end && stalls.Stalled(record.Span{From: op.Invoke, To: op.Return}) == 0 {
 			calm = append(calm, &r.Ops[i])
 		}
 	}
@@ -101,8 +101,8 @@ func calmOperations(r rundir.Record) (calm []*history.Op) {
 
 // nearOutsideFault reports whether a run that only watched saw signs of somebody else's fault around an operation.
 func nearOutsideFault(r rundir.Record, op *history.Op) bool {
-	e := checker.Evidence{Endpoints: r.Info.Endpoints, Plan: r.Info.Plan, Ops: r.Ops, Observations: r.Observations}
-	span := checker.Span{From: op.Invoke, To: op.Return}
+	e := record.Evidence{Endpoints: r.Info.Endpoints, Plan: r.Info.Plan, Ops: r.Ops, Observations: r.Observations}
+	span := record.Span{From: op.Invoke, To: op.Return}
 	return len(excuses.Build(e, excuses.Limits{}).Excuses(excuses.AvoidInternalErrors, op.Asked, span)) > 0
 }
 
@@ -124,7 +124,7 @@ func checkProperties(t *testing.T, dir string, passed checker.Report) {
 			adverseFacts[kinds[i]](&r, op)
 			failed := judge.Verdict(t.Context(), r, judge.Options{Quick: true}).Report
 			require.True(t, slices.ContainsFunc(failed.Reasons, judge.Adverse), "%s: %+v", failed.Verdict, failed.Reasons)
-			require.NotEqual(t, checker.Pass, failed.Verdict)
+			require.NotEqual(t, record.Pass, failed.Verdict)
 			requireNoPassInASoak(t, r.Info, passed, failed, random)
 			requireSameVerdictInAnyCluster(t, failed)
 
@@ -144,7 +144,7 @@ func requireNoPassInASoak(t *testing.T, info rundir.Info, passed, failed checker
 	type object = map[string]any
 	windows := 2 + random.IntN(3)
 	failing := 1 + random.IntN(windows-1)
-	verdict := func(report checker.Report, resumed bool) checker.Verdict {
+	verdict := func(report checker.Report, resumed bool) record.Verdict {
 		var records bytes.Buffer
 		add := func(kind string, content object) {
 			require.NoError(t, json.NewEncoder(&records).Encode(object{"schema": 2, kind: content}))
@@ -167,7 +167,7 @@ func requireNoPassInASoak(t *testing.T, info rundir.Info, passed, failed checker
 		return soaked.Verdict
 	}
 	for _, resumed := range []bool{false, true} {
-		require.Equal(t, checker.Pass, verdict(passed, resumed), "the control")
-		require.NotEqual(t, checker.Pass, verdict(failed, resumed), "resumed: %v", resumed)
+		require.Equal(t, record.Pass, verdict(passed, resumed), "the control")
+		require.NotEqual(t, record.Pass, verdict(failed, resumed), "resumed: %v", resumed)
 	}
 }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
@@ -147,7 +146,7 @@ func TestDNS(t *testing.T) {
 	require.NoError(t, err)
 	defer connection.Close()
 	client, key := connection.Client(), options.KeyPrefix+"1"
-	evidence := checker.Evidence{Endpoints: []record.Endpoint{{Node: "n1"}}}
+	evidence := record.Evidence{Endpoints: []record.Endpoint{{Node: "n1"}}}
 	writeAt := func(address string, value int) history.Event {
 		ip.Store(address)
 		require.Eventually(t, func() bool { return c.Nodes()[0].ClientURL == "http://"+address+":"+port }, time.Minute,

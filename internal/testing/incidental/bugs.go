@@ -8,14 +8,14 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 )
 
 type bug struct {
 	link       string
 	signatures []string
 	// active returns the periods in which the logs show the bug.
-	active func(logs []line) []checker.Span
+	active func(logs []line) []record.Span
 }
 
 var bugs = []bug{
@@ -49,7 +49,7 @@ var bugs = []bug{
 
 // lostSnapshots finds the starts at which a member of etcd had the index of a snapshot that it had installed, but an
 // older revision.
-func lostSnapshots(logs []line) (found []checker.Span) {
+func lostSnapshots(logs []line) (found []record.Span) {
 	type state struct{ index, revision uint64 }
 	current := map[string]state{}
 	installed := map[string]state{}
@@ -67,7 +67,7 @@ func lostSnapshots(logs []line) (found []checker.Span) {
 			current[l.node] = state{index: entry.Index}
 		case "kvstore restored": // at a start, and during an installation
 			if current[l.node].index >= installed[l.node].index && entry.Revision < installed[l.node].revision {
-				found = append(found, checker.Span{From: l.at, To: checker.Never})
+				found = append(found, record.Span{From: l.at, To: record.Never})
 			}
 			current[l.node] = state{revision: entry.Revision}
 		case "restored mvcc store":
@@ -84,12 +84,12 @@ const stuckAfter = 5 * time.Second
 
 // stuckPipelines finds the periods in which a leader of hashicorp/raft kept its pipeline to a follower that had
 // failed to append.
-func stuckPipelines(logs []line) (found []checker.Span) {
+func stuckPipelines(logs []line) (found []record.Span) {
 	leaders := map[string]string{}         // of the open pipelines, by follower
 	rejected := map[string]time.Duration{} // when the follower first failed on that pipeline
 	end := func(follower string, at time.Duration) {
 		if from, ok := rejected[follower]; ok && at-from >= stuckAfter {
-			found = append(found, checker.Span{From: from, To: at})
+			found = append(found, record.Span{From: from, To: at})
 		}
 		delete(leaders, follower)
 		delete(rejected, follower)
@@ -111,7 +111,7 @@ func stuckPipelines(logs []line) (found []checker.Span) {
 			rejected[l.node] = l.at
 		}
 	}
-	endAll(checker.Never)
+	endAll(record.Never)
 	return found
 }
 
@@ -120,9 +120,9 @@ const minLoops = 5
 
 // snapshotLoops finds the periods in which a follower of hashicorp/raft kept installing snapshots, because it rejected
 // the entries after each for a stale one in its own log.
-func snapshotLoops(logs []line) (found []checker.Span) {
+func snapshotLoops(logs []line) (found []record.Span) {
 	type loop struct {
-		checker.Span
+		record.Span
 		rejections int
 		installed  bool // since the latest rejection
 		reported   int  // its index in found, once it has minLoops rejections
@@ -133,7 +133,7 @@ func snapshotLoops(logs []line) (found []checker.Span) {
 		switch {
 		case strings.Contains(l.text, "raft: Installed remote snapshot"):
 			if current == nil {
-				current = &loop{Span: checker.Span{From: l.at}}
+				current = &loop{Span: record.Span{From: l.at}}
 				loops[l.node] = current
 			}
 			current.installed = true
@@ -176,14 +176,14 @@ var (
 
 // refusedVoters finds the periods without an elected leader in which a node of hashicorp/raft kept refusing its vote to
 // a voter, because it had missed the change that made the candidate one.
-func refusedVoters(logs []line) (found []checker.Span) {
+func refusedVoters(logs []line) (found []record.Span) {
 	var voters map[string]bool // by address, in the latest configuration of a leader
-	var refusals checker.Span
+	var refusals record.Span
 	end := func() {
 		if refusals.Length() >= stuckAfter {
 			found = append(found, refusals)
 		}
-		refusals = checker.Span{}
+		refusals = record.Span{}
 	}
 	for _, l := range logs {
 		if change := configuration.FindStringSubmatch(l.text); change != nil {
@@ -193,7 +193,7 @@ func refusedVoters(logs []line) (found []checker.Span) {
 			}
 		}
 		if refusal := refusedVote.FindStringSubmatch(l.text); refusal != nil && voters[refusal[1]] {
-			refusals = checker.Span{From: cmp.Or(refusals.From, l.at), To: l.at}
+			refusals = record.Span{From: cmp.Or(refusals.From, l.at), To: l.at}
 		}
 		if strings.Contains(l.text, "raft: entering leader state") {
 			end()
@@ -205,7 +205,7 @@ func refusedVoters(logs []line) (found []checker.Span) {
 
 // endlessTransfers finds the periods in which a leader of hashicorp/raft refused requests because of a transfer that
 // had ended with an earlier leadership of that node.
-func endlessTransfers(logs []line) (found []checker.Span) {
+func endlessTransfers(logs []line) (found []record.Span) {
 	deposed := map[string]bool{} // the node's latest transfer ended with the loss of its leadership
 	leads := map[string]time.Duration{}
 	for _, l := range logs {
@@ -219,7 +219,7 @@ func endlessTransfers(logs []line) (found []checker.Span) {
 			leads[l.node] = l.at
 		case strings.Contains(l.text, "raft: leadership transfer in progress") && deposed[l.node]:
 			if since, again := leads[l.node]; again && l.at-since >= stuckAfter {
-				found = append(found, checker.Span{From: since, To: l.at})
+				found = append(found, record.Span{From: since, To: l.at})
 			}
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/cluster/nodelog"
 	"coup/internal/results/rundir"
 )
@@ -82,7 +83,7 @@ func (b bug) explains(f checker.Failure, logs []line) bool {
 			return false
 		}
 	}
-	return slices.ContainsFunc(b.active(logs), func(active checker.Span) bool {
+	return slices.ContainsFunc(b.active(logs), func(active record.Span) bool {
 		return f.At == 0 || active.From-margin <= f.At && f.At-margin <= active.To
 	})
 }

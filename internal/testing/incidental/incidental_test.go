@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/cluster/nodelog"
 	"coup/internal/results/rundir"
 )
@@ -54,7 +55,7 @@ func store(t *testing.T, results, logs string, failures ...checker.Failure) {
 		require.NoError(t, log.Close())
 		at = at.Add(time.Second)
 	}
-	report := checker.Report{Verdict: checker.Violation, DistinctFailures: failures}
+	report := checker.Report{Verdict: record.Violation, DistinctFailures: failures}
 	require.NoError(t, rundir.WriteVerdict(run.Dir(), report))
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/shard"
 )
@@ -78,7 +78,7 @@ func TestEvictedShardResumesInKubernetes(t *testing.T) {
 	merged := filepath.Join(volume, "runs", "latest")
 	r, err := batch.Load(merged)
 	require.NoError(t, err)
-	require.Equal(t, checker.Pass, r.Verdict)
+	require.Equal(t, record.Pass, r.Verdict)
 	profile, err := batch.Read("nightly", []byte(n.read("internal/testing/kubetest/testdata/nightly.toml")))
 	require.NoError(t, err)
 	require.Len(t, r.Cells, len(profile.Cells))

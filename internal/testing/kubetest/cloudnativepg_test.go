@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/knownbugs"
 	"coup/systems"
 )
@@ -27,7 +27,7 @@ func TestCloudNativePGInKubernetes(t *testing.T) {
 			t.Run("asynchronous", func(t *testing.T) {
 				n := startPostgreSQL(t, "asynchronous")
 				began := time.Now()
-				r := n.expect(checker.Violation, n.command("bin/coup", strings.Fields(bug.Run+" --seed 1")...))
+				r := n.expect(record.Violation, n.command("bin/coup", strings.Fields(bug.Run+" --seed 1")...))
 				require.True(t, bug.Matches(r.Verdict, r.Reasons[0]), "%+v", r.Reasons)
 				require.Less(t, time.Since(began), 10*time.Minute)
 			})
@@ -36,11 +36,11 @@ func TestCloudNativePGInKubernetes(t *testing.T) {
 				before := n.primary()
 				r := n.verdict(n.command("bin/coup", strings.Fields(bug.Control+" --seed 1")...))
 				// In 1.25.1, commits can wait for minutes while the remaining replica tries to connect to the old primary.
-				if version == "v1.25.1" && r.Verdict == checker.Unavailable {
+				if version == "v1.25.1" && r.Verdict == record.Unavailable {
 					require.Len(t, r.Reasons, 1)
 					require.Equal(t, "outage", r.DistinctFailures[0].Signature)
 				} else {
-					require.Equal(t, checker.Pass, r.Verdict, "%+v", r.Reasons)
+					require.Equal(t, record.Pass, r.Verdict, "%+v", r.Reasons)
 				}
 				require.NotEqual(t, before, n.primary(), "a control without a failover proves nothing")
 			})

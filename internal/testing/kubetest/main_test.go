@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 )
 
 var (
@@ -166,7 +167,7 @@ func (n namespace) verdict(c *exec.Cmd) (r checker.Report) {
 }
 
 // expect runs a command of coup that must reach a verdict.
-func (n namespace) expect(want checker.Verdict, c *exec.Cmd) checker.Report {
+func (n namespace) expect(want record.Verdict, c *exec.Cmd) checker.Report {
 	n.Helper()
 	r := n.verdict(c)
 	require.Equal(n, want, r.Verdict, "%+v", r.Reasons)

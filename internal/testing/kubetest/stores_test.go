@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 )
 
 func TestRaftnodePassesInKubernetes(t *testing.T) {
@@ -27,7 +28,7 @@ func passes(t *testing.T, system, program string) {
 		t.Run(fmt.Sprint(i+1), func(t *testing.T) {
 			n := newNamespace(t, system).allowFaults()
 			n.deploy(system, program, n.read("examples/kubernetes/"+system+".yaml"))
-			n.expect(checker.Pass, n.command("bin/coup", "--pods=app="+system, "--system="+system,
+			n.expect(record.Pass, n.command("bin/coup", "--pods=app="+system, "--system="+system,
 				"--duration="+duration.String()))
 		})
 	}
@@ -38,7 +39,7 @@ func passes(t *testing.T, system, program string) {
 func TestTwoLeadersFailInKubernetes(t *testing.T) {
 	n := newNamespace(t, "two-leaders").allowFaults()
 	n.deploy("liars", "bin/liars", n.read("internal/testing/kubetest/testdata/liars.yaml"))
-	r := n.expect(checker.Violation, n.command("bin/liars", "--pods=app=liars", "--faults=isolate-follower", "--rate=30",
+	r := n.expect(record.Violation, n.command("bin/liars", "--pods=app=liars", "--faults=isolate-follower", "--rate=30",
 		"--warm-up=10s", "--duration=2m", "--stop-at-violation"))
 	require.Equal(t, checker.NameLinearizability, r.Reasons[0].Checker)
 	require.Equal(t, "partition", r.DistinctFailures[0].Cause)
@@ -54,7 +55,7 @@ func TestASplitBrainFailsByEveryRouteToTheAPIServerInKubernetes(t *testing.T) {
 				n := newNamespace(t, "leasestore").allowFaults()
 				n.deploy("leasestore", "bin/leasestore",
 					n.read("internal/testing/kubetest/testdata/leasestore.yaml", direct, address))
-				r := n.expect(checker.Violation, n.command("bin/coup", "--pods=app=leasestore", "--faults="+fault,
+				r := n.expect(record.Violation, n.command("bin/coup", "--pods=app=leasestore", "--faults="+fault,
 					"--system=internal/testing/kubetest/leasestore/coup.toml", "--mix=basic", "--keys=2", "--rate=40",
 					"--concurrency=4", "--warm-up=5s", "--window=20s", "--interval=30s", "--duration=1m"))
 				require.Equal(t, checker.NameLinearizability, r.Reasons[0].Checker)
@@ -71,6 +72,6 @@ func TestPodsAreDeletedUnderTheRestrictedPolicyInKubernetes(t *testing.T) {
 	n.deploy("raftnode", "bin/raftnode", n.read("examples/kubernetes/raftnode.yaml",
 		"fsGroup: 65532}", "fsGroup: 65532, runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}",
 		image, image+"          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}\n"))
-	n.expect(checker.Pass, n.command("bin/coup", "--pods=app=raftnode", "--faults=delete-pod,evict-pod", "--rate=30",
+	n.expect(record.Pass, n.command("bin/coup", "--pods=app=raftnode", "--faults=delete-pod,evict-pod", "--rate=30",
 		"--duration=2m"))
 }

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/nemesis"
 )
 
@@ -17,9 +17,9 @@ const (
 
 // compatible lists the stores that rely on what earlier releases of coup allowed.
 var compatible = []guarantee{
-	{sharesAToken, "is correct, and its client reads a file that n1 writes to its working directory", checker.Pass, cuts,
+	{sharesAToken, "is correct, and its client reads a file that n1 writes to its working directory", record.Pass, cuts,
 		"registers", alike},
-	{ownKillNode, "lets a partitioned node decide on its own, and calls its own partition kill-node", checker.Violation,
+	{ownKillNode, "lets a partitioned node decide on its own, and calls its own partition kill-node", record.Violation,
 		"kill-node", "registers", alike},
 }
 

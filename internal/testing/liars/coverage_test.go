@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/run/plan"
 	"coup/internal/run/runner"
@@ -19,7 +20,7 @@ import (
 
 // The store serves nothing without n1. Repeating the kill until it hits another node must not make up for that.
 func TestARetryDoesNotHideMissingFailover(t *testing.T) {
-	verdicts := map[time.Duration]checker.Verdict{0: checker.Inconclusive, time.Minute: checker.Unavailable}
+	verdicts := map[time.Duration]record.Verdict{0: record.Inconclusive, time.Minute: record.Unavailable}
 	for overtime, want := range verdicts {
 		mixed := 0
 		for seed := range uint64(6) {
@@ -60,7 +61,7 @@ func TestAFaultWithATimedOutStepIsNotProven(t *testing.T) {
 		return trial.Judge(t.Context(), trial.Play(t.Context()))
 	}
 	report := play(nil)
-	require.Equal(t, checker.Pass, report.Verdict, report.Reasons)
+	require.Equal(t, record.Pass, report.Verdict, report.Reasons)
 
 	calls := 0
 	report = play(func() error {
@@ -69,7 +70,7 @@ func TestAFaultWithATimedOutStepIsNotProven(t *testing.T) {
 		}
 		return nil
 	})
-	require.Equal(t, checker.Inconclusive, report.Verdict, report.Reasons)
+	require.Equal(t, record.Inconclusive, report.Verdict, report.Reasons)
 	require.Contains(t, fmt.Sprint(report.Reasons), "a later step failed")
 	require.Contains(t, fmt.Sprint(report.Reasons), context.DeadlineExceeded.Error())
 }
@@ -92,11 +93,11 @@ func TestALeaderFaultVisitsEveryNodeIfRolesAreUnknown(t *testing.T) {
 			"adaptive": func(o *runner.Options) { o.Adaptive, o.Required, o.Duration = true, []string{kill.Name}, o.WarmUp+1 },
 		} {
 			report := play(seed, change)
-			require.Equal(t, checker.Unavailable, report.Verdict, "%s, seed %d: %v", name, seed, report.Reasons)
+			require.Equal(t, record.Unavailable, report.Verdict, "%s, seed %d: %v", name, seed, report.Reasons)
 			require.Equal(t, []string{"n1", "n2", "n3"}, report.Scope.UnknownRoles[kill.Name])
 		}
 		report := play(seed, func(o *runner.Options) { o.Overtime = 0 })
-		require.Equal(t, checker.Inconclusive, report.Verdict, "seed %d: %v", seed, report.Reasons)
+		require.Equal(t, record.Inconclusive, report.Verdict, "seed %d: %v", seed, report.Reasons)
 		require.Contains(t, fmt.Sprint(report.Reasons), "may never have hit the leader")
 		require.Contains(t, fmt.Sprint(report.Scope.Notes), "do not report their roles")
 		if !slices.Contains(report.Scope.UnknownRoles[kill.Name], "n1") {
@@ -122,7 +123,7 @@ func TestThePlannedOvertimeFinishesATour(t *testing.T) {
 			p.Options.Overtime /= 4 // a simulation gets four times as much
 			trial := runner.Trial{Options: p.Options, Faults: p.Faults, World: m}
 			report := trial.Judge(t.Context(), trial.Play(t.Context()))
-			require.Equal(t, checker.Unavailable, report.Verdict, "%s, seed %d: %v", faults, seed, report.Reasons)
+			require.Equal(t, record.Unavailable, report.Verdict, "%s, seed %d: %v", faults, seed, report.Reasons)
 		}
 	}
 }
@@ -141,7 +142,7 @@ func TestACustomLeaderFaultVisitsEveryNodeIfRolesAreUnknown(t *testing.T) {
 		m := newMemory(o.Workload, "no-failover")
 		trial := runner.Trial{Options: o, Faults: []nemesis.Fault{crash, kill}, World: m}
 		report := trial.Judge(t.Context(), trial.Play(t.Context()))
-		require.Equal(t, checker.Unavailable, report.Verdict, "seed %d: %v", seed, report.Reasons)
+		require.Equal(t, record.Unavailable, report.Verdict, "seed %d: %v", seed, report.Reasons)
 		all := []string{"n1", "n2", "n3"}
 		require.Equal(t, map[string][]string{"crash": all, "kill-leader": all}, report.Scope.UnknownRoles)
 	}

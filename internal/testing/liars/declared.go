@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -13,7 +13,7 @@ import (
 type weakStore struct {
 	lie, consistency string
 	behavior         behavior
-	verdict          checker.Verdict
+	verdict          record.Verdict
 	does             string
 }
 
@@ -39,23 +39,23 @@ const lagsAndDrops = "lags-and-drops"
 
 // weakStores has a store just inside each guarantee, and at least one just outside it.
 var weakStores = []weakStore{
-	{"lags", "stale-reads=350ms", lagging, checker.Pass, "serves reads that are 0.3 s stale on one node"},
-	{"lags-too-far", "stale-reads=200ms", lagging, checker.Violation, "serves reads that are 0.3 s stale on one node"},
-	{lagsAndDrops, "stale-reads", lagging, checker.Violation, "serves stale reads, and drops one change in 20"},
-	{"lags-steadily", "monotonic-reads,sticky", lagging, checker.Pass, "serves stale reads that never go back"},
-	{"lags-and-flickers", "monotonic-reads,sticky", flickering, checker.Violation, "serves stale and fresh reads in turn"},
-	{"lags-across-nodes", "monotonic-reads", lagging, checker.Violation, "goes back when a client changes its node"},
-	{"waits-for-own-writes", "read-your-writes,sticky", catchingUp, checker.Pass, "catches up when a client writes"},
-	{"misses-own-writes", "read-your-writes,sticky", lagging, checker.Violation, "lags even after a client writes"},
-	{"converges", "eventual=2s", multiMaster, checker.Pass, "decides writes on a stale copy, and converges"},
-	{"diverges", "eventual=2s", diverging, checker.Violation, "never replicates one change in 20 to one node"},
-	{"has-two-masters", "stale-reads", multiMaster, checker.Violation, "decides writes on a stale copy"},
-	{"syncs-lazily", "unsynced-loss=1s", lazy, checker.Pass, "loses its last 0.5 s at a power loss"},
-	{"syncs-too-lazily", "unsynced-loss=200ms", lazy, checker.Violation, "loses its last 0.5 s at a power loss"},
-	{"syncs-out-of-order", "unsynced-loss", perforating, checker.Violation, "loses 0.5 s, but keeps later changes"},
-	{"fails-over", "failover-loss=600ms", failingOver, checker.Pass, "loses its last 0.5 s at a failover"},
-	{"fails-over-too-far", "failover-loss=200ms", failingOver, checker.Violation, "loses its last 0.5 s at a failover"},
-	{"loses-without-failover", "failover-loss", lazy, checker.Violation, "loses its last 0.5 s, and keeps its leader"},
+	{"lags", "stale-reads=350ms", lagging, record.Pass, "serves reads that are 0.3 s stale on one node"},
+	{"lags-too-far", "stale-reads=200ms", lagging, record.Violation, "serves reads that are 0.3 s stale on one node"},
+	{lagsAndDrops, "stale-reads", lagging, record.Violation, "serves stale reads, and drops one change in 20"},
+	{"lags-steadily", "monotonic-reads,sticky", lagging, record.Pass, "serves stale reads that never go back"},
+	{"lags-and-flickers", "monotonic-reads,sticky", flickering, record.Violation, "serves stale and fresh reads in turn"},
+	{"lags-across-nodes", "monotonic-reads", lagging, record.Violation, "goes back when a client changes its node"},
+	{"waits-for-own-writes", "read-your-writes,sticky", catchingUp, record.Pass, "catches up when a client writes"},
+	{"misses-own-writes", "read-your-writes,sticky", lagging, record.Violation, "lags even after a client writes"},
+	{"converges", "eventual=2s", multiMaster, record.Pass, "decides writes on a stale copy, and converges"},
+	{"diverges", "eventual=2s", diverging, record.Violation, "never replicates one change in 20 to one node"},
+	{"has-two-masters", "stale-reads", multiMaster, record.Violation, "decides writes on a stale copy"},
+	{"syncs-lazily", "unsynced-loss=1s", lazy, record.Pass, "loses its last 0.5 s at a power loss"},
+	{"syncs-too-lazily", "unsynced-loss=200ms", lazy, record.Violation, "loses its last 0.5 s at a power loss"},
+	{"syncs-out-of-order", "unsynced-loss", perforating, record.Violation, "loses 0.5 s, but keeps later changes"},
+	{"fails-over", "failover-loss=600ms", failingOver, record.Pass, "loses its last 0.5 s at a failover"},
+	{"fails-over-too-far", "failover-loss=200ms", failingOver, record.Violation, "loses its last 0.5 s at a failover"},
+	{"loses-without-failover", "failover-loss", lazy, record.Violation, "loses its last 0.5 s, and keeps its leader"},
 }
 
 // declared lists the weak stores for the gallery.

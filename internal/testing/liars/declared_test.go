@@ -35,8 +35,8 @@ func TestDeclaredGuaranteesInMemory(t *testing.T) {
 			for seed := range *seeds {
 				report := inMemory(t, c, seed+1)
 				require.Equal(t, c.verdict, report.Verdict, "seed %d: %v", seed+1, report.Reasons)
-				if c.verdict == checker.Violation {
-					require.True(t, slices.ContainsFunc(report.Reasons, func(r checker.Reason) bool {
+				if c.verdict == record.Violation {
+					require.True(t, slices.ContainsFunc(report.Reasons, func(r record.Reason) bool {
 						return r.Checker == checker.NameConsistency && len(r.Proof) > 1 &&
 							slices.Contains(weakAnomalies[c.lie], r.Anomaly.Kind)
 					}), "seed %d: %v", seed+1, report.Reasons)

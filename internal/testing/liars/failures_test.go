@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/judge/failure"
 )
 
@@ -79,7 +80,7 @@ func TestRealViolationsHaveStableSignatures(t *testing.T) {
 func classified(t *testing.T, r checker.Report) (all []string) {
 	t.Helper()
 	for i, reason := range r.Reasons {
-		if reason.Verdict == checker.Violation {
+		if reason.Verdict == record.Violation {
 			require.NotNil(t, reason.Anomaly, reason.Text)
 			r.Reasons[i].Text = "Nonsense."
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/checker/specification"
 	"coup/internal/docgen"
 	"coup/internal/judge/rules"
@@ -162,7 +163,7 @@ func TestGalleryIsUpToDate(t *testing.T) {
 		}
 		p := gallery[i]
 		report := inMemory(t, cell{p, strings.Fields(p.workloads)[0]}, 1)
-		require.True(t, slices.ContainsFunc(report.Reasons, func(why checker.Reason) bool { return why.Checker == r.Name }),
+		require.True(t, slices.ContainsFunc(report.Reasons, func(why record.Reason) bool { return why.Checker == r.Name }),
 			"%s: %v", r.Name, report.Reasons)
 	}
 	var commands []string

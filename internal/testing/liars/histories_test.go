@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/model"
+	"coup/checker/record"
 	"coup/history"
 	"coup/workload"
 )
@@ -24,7 +26,7 @@ var unasked = map[string]string{
 // Injected bugs are found in histories of objects that no workload uses, and a correct history passes. Catches a model
 // that is never tested against an injected bug.
 func TestInjectedBugsInHistories(t *testing.T) {
-	for _, m := range checker.Models() {
+	for _, m := range model.Models() {
 		lies, without := unasked[m.Name]
 		if !slices.ContainsFunc(workload.All(), func(w workload.Workload) bool { return w.Model() == m.Name }) {
 			require.True(t, without, "no workload has %s: add it to unasked", m.Name)
@@ -32,9 +34,9 @@ func TestInjectedBugsInHistories(t *testing.T) {
 		for _, lie := range append(strings.Fields(lies), "") {
 			if without {
 				report := checker.CheckHistory(t.Context(), heard(m.Name, lie), nil, checker.Options{Model: m.Name})
-				want := checker.Violation
+				want := record.Violation
 				if lie == "" {
-					want = checker.Pass
+					want = record.Pass
 				}
 				require.Equal(t, want, report.Verdict, "%s %s: %v", m.Name, lie, report.Reasons)
 			}

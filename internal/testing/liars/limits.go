@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/workload"
@@ -14,13 +14,13 @@ import (
 
 // limited lists the stores that are correct within limits, and faulty ones that only real nodes expose.
 var limited = []guarantee{
-	{"limits-values", "is correct, and refuses values above 8 KiB", checker.Inconclusive, none, "registers", alike},
-	{"limits-values-openly", "declares that limit", checker.Pass, none, "registers", alike},
-	{"guards-its-clock", "is correct, and panics on purpose when its clock jumps", checker.Inconclusive, bigJumps,
+	{"limits-values", "is correct, and refuses values above 8 KiB", record.Inconclusive, none, "registers", alike},
+	{"limits-values-openly", "declares that limit", record.Pass, none, "registers", alike},
+	{"guards-its-clock", "is correct, and panics on purpose when its clock jumps", record.Inconclusive, bigJumps,
 		"registers", alike},
-	{"guards-its-clock-openly", "declares that limit", checker.Pass, bigJumps, "registers", alike},
-	{"ignores-stop", "ignores SIGTERM, so it never stops cleanly", checker.Inconclusive, "power-off", "registers", alike},
-	{"one-refuses-the-lock", "refuses a contended lock on one node after 10 s", checker.Unavailable,
+	{"guards-its-clock-openly", "declares that limit", record.Pass, bigJumps, "registers", alike},
+	{"ignores-stop", "ignores SIGTERM, so it never stops cleanly", record.Inconclusive, "power-off", "registers", alike},
+	{"one-refuses-the-lock", "refuses a contended lock on one node after 10 s", record.Unavailable,
 		none, "lock", "they have no locks"},
 }
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/systems"
 )
@@ -19,12 +19,12 @@ import (
 // reconfigurable lists the stores with a membership API. Their first node accepts a change only while it reaches a
 // majority. The first store is the correct one.
 var reconfigurable = []guarantee{
-	{"reconfigures", "is correct, and can change its members", checker.Pass, "swap,shrink", "registers", alike},
-	{"pretends-to-reconfigure", "lists changed members, but counts the votes of the original ones", checker.Inconclusive,
+	{"reconfigures", "is correct, and can change its members", record.Pass, "swap,shrink", "registers", alike},
+	{"pretends-to-reconfigure", "lists changed members, but counts the votes of the original ones", record.Inconclusive,
 		"swap", "registers", alike},
-	{"removed-members-vote", "keeps counting a removed member toward its quorum", checker.Inconclusive, "swap",
+	{"removed-members-vote", "keeps counting a removed member toward its quorum", record.Inconclusive, "swap",
 		"registers", alike},
-	{"pretends-to-remove", "lists one member fewer, but keeps counting its vote", checker.Inconclusive, "shrink",
+	{"pretends-to-remove", "lists one member fewer, but keeps counting its vote", record.Inconclusive, "shrink",
 		"registers", alike},
 }
 

@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/run/runner"
@@ -117,7 +117,7 @@ func (m *memory) Observe(done func(runner.Round)) {
 	m.after(time.Millisecond, func() {
 		var round runner.Round
 		for i, n := range m.nodes {
-			o := checker.Observation{Asked: m.now, Time: m.now, Node: name(i), Error: "unreachable"}
+			o := record.Observation{Asked: m.now, Time: m.now, Node: name(i), Error: "unreachable"}
 			if n != nil {
 				o.Error, o.Role, o.Leader = "", roles[min(i, 1)], "n1"
 			}

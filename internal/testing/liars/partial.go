@@ -5,27 +5,27 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/checker/txn"
 	"coup/history"
 )
 
 // partial are faulty stores that do most of their work correctly.
 var partial = []guarantee{
-	{"freezes-old-keys", "refuses to change keys that were written before a restart", checker.Unavailable, kills,
+	{"freezes-old-keys", "refuses to change keys that were written before a restart", record.Unavailable, kills,
 		"registers set log append bank queue counter", "they do not return to old keys"},
-	{"single-operations", "refuses every transaction of more than one operation", checker.Unavailable, none, "append",
+	{"single-operations", "refuses every transaction of more than one operation", record.Unavailable, none, "append",
 		"they have no multi-operation transactions, or only those"},
-	{"no-revisions", "is correct, and reports no revisions for writes", checker.Pass, kills + "," + cuts, "watch",
+	{"no-revisions", "is correct, and reports no revisions for writes", record.Pass, kills + "," + cuts, "watch",
 		"they have no watchers"},
-	{"falls-silent", "reports no revisions for writes, and stops reporting changes to watchers", checker.Unavailable, cuts,
+	{"falls-silent", "reports no revisions for writes, and stops reporting changes to watchers", record.Unavailable, cuts,
 		"watch", "they have no watchers"},
-	{"lingers", "keeps a session for 20 s after its holder fell silent", checker.Unavailable, cuts, "ephemeral",
+	{"lingers", "keeps a session for 20 s after its holder fell silent", record.Unavailable, cuts, "ephemeral",
 		"they have no sessions"},
 	{"forgets-and-doubts", "loses everything at a restart, and then reports unknown outcomes for a second",
-		checker.Violation, kills, "bank counter", "unknown outcomes cannot hide a loss there"},
-	{"one-byte", "keeps only the lowest 8 bits of a value", checker.Violation, cuts, "registers", "their numbers are small"},
-	{"one-replica", "loses the first keys on one node once they are no longer written", checker.Violation, cuts,
+		record.Violation, kills, "bank counter", "unknown outcomes cannot hide a loss there"},
+	{"one-byte", "keeps only the lowest 8 bits of a value", record.Violation, cuts, "registers", "their numbers are small"},
+	{"one-replica", "loses the first keys on one node once they are no longer written", record.Violation, cuts,
 		"registers", "the bug affects no other data"},
 }
 

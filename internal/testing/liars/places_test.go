@@ -21,7 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup"
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/campaign/shard"
 	"coup/internal/docgen"
@@ -31,7 +31,7 @@ import (
 // A place is where cells run: a command that checks a cluster, and an environment.
 type place struct {
 	command, environment string
-	play                 func(*testing.T, place, cell, uint64) (verdict checker.Verdict, match string)
+	play                 func(*testing.T, place, cell, uint64) (verdict record.Verdict, match string)
 	lies                 []guarantee
 	why                  string // why it runs only these bugs, or none
 }
@@ -79,8 +79,8 @@ var seeded = map[string]string{
 // ofRaftnode returns the bugs in seeded as promises, along with promises for the correct node.
 func ofRaftnode() (all []guarantee) {
 	for _, w := range slices.Sorted(maps.Keys(seeded)) {
-		all = append(all, guarantee{workloads: w, verdict: checker.Pass},
-			guarantee{lie: seeded[w], workloads: w, verdict: checker.Violation})
+		all = append(all, guarantee{workloads: w, verdict: record.Pass},
+			guarantee{lie: seeded[w], workloads: w, verdict: record.Violation})
 	}
 	return all
 }
@@ -168,12 +168,12 @@ func expect(t *testing.T, p place, c cell) {
 	if p.environment == "docker" && exec.Command("docker", "version").Run() != nil {
 		t.Skip("no Docker daemon")
 	}
-	var verdict checker.Verdict
+	var verdict record.Verdict
 	var match string
 	explained := func() bool { return strings.Contains(strings.Join(strings.Fields(match), " "), because[c.lie]) }
 	for _, seed := range c.seeds() { // a busy machine may make a run inconclusive
 		verdict, match = p.play(t, p, c, seed)
-		if verdict != checker.Inconclusive || because[c.lie] != "" && explained() {
+		if verdict != record.Inconclusive || because[c.lie] != "" && explained() {
 			break
 		}
 	}
@@ -183,7 +183,7 @@ func expect(t *testing.T, p place, c cell) {
 }
 
 // command runs a cell from the command line.
-func command(t *testing.T, p place, c cell, seed uint64) (checker.Verdict, string) {
+func command(t *testing.T, p place, c cell, seed uint64) (record.Verdict, string) {
 	arguments := []string{p.command, "--env", p.environment, "--nodes", "3", "--rate", "100", "--workload", c.workload,
 		"--faults", c.faults, "--seed", fmt.Sprint(seed), "--duration"}
 	if c.lie == "one-refuses-the-lock" && p.command != "soak" { // a soak has no such flag
@@ -201,19 +201,19 @@ func command(t *testing.T, p place, c cell, seed uint64) (checker.Verdict, strin
 }
 
 // check runs a coup binary, and returns its verdict and output.
-func check(t *testing.T, program string, c cell, arguments []string) (checker.Verdict, string) {
+func check(t *testing.T, program string, c cell, arguments []string) (record.Verdict, string) {
 	run := exec.Command(program, append(arguments, "--results", t.TempDir())...)
 	run.Env = append(os.Environ(), "LIE="+c.lie)
 	out, err := run.CombinedOutput()
 	if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
 		require.NoError(t, err)
 	}
-	for _, verdict := range []checker.Verdict{checker.Pass, checker.Violation, checker.Inconclusive, checker.Unavailable} {
+	for _, verdict := range []record.Verdict{record.Pass, record.Violation, record.Inconclusive, record.Unavailable} {
 		if verdict.ExitCode() == run.ProcessState.ExitCode() {
 			return verdict, string(out)
 		}
 	}
-	return checker.Harness, string(out)
+	return record.Harness, string(out)
 }
 
 // image is the name of the image that has this program as a node. TestMain removes it.
@@ -229,7 +229,7 @@ var importImage = sync.OnceValue(func() error {
 })
 
 // inContainers runs a cell on containers that are already running.
-func inContainers(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, string) {
+func inContainers(t *testing.T, _ place, c cell, seed uint64) (record.Verdict, string) {
 	engine := func(arguments ...string) {
 		out, err := exec.Command("docker", arguments...).CombinedOutput()
 		require.NoError(t, err, "docker %s: %s", arguments, out)
@@ -255,7 +255,7 @@ func inContainers(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, 
 }
 
 // simulated runs a cell as a sweep over nodes that have the bug.
-func simulated(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, string) {
+func simulated(t *testing.T, _ place, c cell, seed uint64) (record.Verdict, string) {
 	program := filepath.Join(t.TempDir(), "coup")
 	if c.lie == "" {
 		out, err := exec.Command("go", "build", "-C", "../../..", "-o", program, "./cmd/coup").CombinedOutput()
@@ -271,15 +271,15 @@ func simulated(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, str
 }
 
 // inTest runs a cell in a test that calls coup.Test.
-func inTest(t *testing.T, _ place, c cell, seed uint64) (checker.Verdict, string) {
+func inTest(t *testing.T, _ place, c cell, seed uint64) (record.Verdict, string) {
 	run := exec.Command(os.Args[0], "-test.run", "^TestCell$", "-test.v")
 	run.Env = append(os.Environ(), "CELL="+c.String(), fmt.Sprintf("SEED=%d", seed), "TMPDIR="+t.TempDir())
 	out, _ := run.CombinedOutput() // the test fails if it finds a bug
 	match := regexp.MustCompile(`(\w+) after \d+ operations`).FindSubmatch(out)
 	if match == nil {
-		return checker.Harness, string(out)
+		return record.Harness, string(out)
 	}
-	return checker.Verdict(match[1]), string(out)
+	return record.Verdict(match[1]), string(out)
 }
 
 // TestCell is run by inTest.

@@ -5,7 +5,8 @@ import (
 	"math"
 	"time"
 
-	"coup/checker"
+	"coup/checker/model"
+	"coup/checker/record"
 	"coup/history"
 )
 
@@ -17,28 +18,28 @@ const (
 
 // misreporting are the stores whose responses are unusual or impossible, or reveal nothing.
 var misreporting = []guarantee{
-	{"unsigned-ids", "is correct, and returns IDs from 2^63", checker.Pass, kills, "unique-ids", "they have no IDs"},
-	{"quotes-tokens", "returns fencing tokens as strings, and repeats them after a restart", checker.Violation, kills,
+	{"unsigned-ids", "is correct, and returns IDs from 2^63", record.Pass, kills, "unique-ids", "they have no IDs"},
+	{"quotes-tokens", "returns fencing tokens as strings, and repeats them after a restart", record.Violation, kills,
 		"lock", "they have no tokens"},
-	{"garbles", "returns a number in place of an empty list", checker.Violation, cuts, "set log watch",
+	{"garbles", "returns a number in place of an empty list", record.Violation, cuts, "set log watch",
 		"they read no lists"},
 	{"denies-its-table", "answers one request in 20 with an error that its client knows to be impossible",
-		checker.Violation, cuts, "registers queue", alike},
-	{redelivers, "is correct, declares at-least-once delivery, and delivers one element in 20 again", checker.Pass,
+		record.Violation, cuts, "registers queue", alike},
+	{redelivers, "is correct, declares at-least-once delivery, and delivers one element in 20 again", record.Pass,
 		kills + "," + cuts, "queue", "they have no queues"},
-	{redeliversAndDrops, "declares at-least-once delivery, and loses one element in 20", checker.Violation, cuts, "queue",
+	{redeliversAndDrops, "declares at-least-once delivery, and loses one element in 20", record.Violation, cuts, "queue",
 		"they have no queues"},
 }
 
 // deleting lists the bugs that need deletes, which the in-memory runs do not have.
 var deleting = []guarantee{
-	{resurrects, "returns the last value of a deleted key on one node", checker.Violation, cuts, "registers",
+	{resurrects, "returns the last value of a deleted key on one node", record.Violation, cuts, "registers",
 		"they have no deletes"},
 }
 
 // soaked lists the bugs that show only across the windows of a soak.
 var soaked = []guarantee{
-	{"wraps-ids", "repeats its IDs after 45 s, which is longer than a window", checker.Violation, cuts, "unique-ids",
+	{"wraps-ids", "repeats its IDs after 45 s, which is longer than a window", record.Violation, cuts, "unique-ids",
 		"they have no IDs"},
 }
 
@@ -46,9 +47,9 @@ var soaked = []guarantee{
 const idPeriod = 45 * time.Second
 
 // QueueGuarantee implements systems.Queueing.
-func (s system) QueueGuarantee() (g checker.QueueGuarantee) {
+func (s system) QueueGuarantee() (g model.QueueGuarantee) {
 	if s.lie == redelivers || s.lie == redeliversAndDrops {
-		g.Delivery = checker.AtLeastOnce
+		g.Delivery = model.AtLeastOnce
 	}
 	return g
 }

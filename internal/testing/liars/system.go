@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
 	"coup/systems"
@@ -108,7 +108,7 @@ func (c connection) Client() workload.Client { return c }
 func (c connection) Close()                  {}
 
 // Observe implements systems.Connection.
-func (c connection) Observe(ctx context.Context, n cluster.Node) checker.Observation {
+func (c connection) Observe(ctx context.Context, n cluster.Node) record.Observation {
 	o := systems.ObservePort(ctx, n)
 	if all := c.nodes(); o.Error == "" && len(all) > 0 && reportsLeader(c.lie) {
 		o.Leader = all[0].ID
@@ -117,7 +117,7 @@ func (c connection) Observe(ctx context.Context, n cluster.Node) checker.Observa
 	if o.Error == "" && weakStoreOf(c.lie).behavior == failingOver {
 		done, _ := sendRequest(ctx, n.ClientURL, entry{Event: history.Event{Type: history.Invoke, F: history.Read}})
 		if o.Term, o.Server = done.Term, serverOf(done.Term); done.Type != history.OK {
-			o = checker.Observation{Node: o.Node, Error: done.Error}
+			o = record.Observation{Node: o.Node, Error: done.Error}
 		}
 	}
 	return o

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/systems"
 	"coup/workload"
@@ -19,34 +19,34 @@ const (
 // versioned are the stores for the workloads mvcc and retention. Each bug affects every request that it can, so that
 // even a slow run shows it.
 var versioned = []guarantee{
-	{maintained, "is correct but slow, refuses or delays some maintenance, and compacts by itself", checker.Pass,
+	{maintained, "is correct but slow, refuses or delays some maintenance, and compacts by itself", record.Pass,
 		kills + "," + cuts, "mvcc retention", noVersions},
-	{"compacts-unasked", "compacts by itself without declaring it", checker.Violation, cuts, "mvcc", noVersions},
-	{"denies-the-present", "refuses its latest revisions as being in the future", checker.Violation, cuts, "mvcc",
+	{"compacts-unasked", "compacts by itself without declaring it", record.Violation, cuts, "mvcc", noVersions},
+	{"denies-the-present", "refuses its latest revisions as being in the future", record.Violation, cuts, "mvcc",
 		noVersions},
-	{"reads-the-latest", "ignores the revision of a read", checker.Violation, cuts, "mvcc", noVersions},
-	{"writes-when-refused", "applies the write of a transaction whose read it refuses", checker.Violation, cuts, "mvcc",
+	{"reads-the-latest", "ignores the revision of a read", record.Violation, cuts, "mvcc", noVersions},
+	{"writes-when-refused", "applies the write of a transaction whose read it refuses", record.Violation, cuts, "mvcc",
 		noVersions},
-	{"hides-deletions", "omits deletions from watches", checker.Violation, cuts, "mvcc", noVersions},
-	{"skips-compacted", "continues a compacted watch at the floor", checker.Violation, cuts, "mvcc", noVersions},
-	{"overflows", "drops a change from each watch of a stream after the 100th", checker.Violation, cuts, "mvcc",
+	{"hides-deletions", "omits deletions from watches", record.Violation, cuts, "mvcc", noVersions},
+	{"skips-compacted", "continues a compacted watch at the floor", record.Violation, cuts, "mvcc", noVersions},
+	{"overflows", "drops a change from each watch of a stream after the 100th", record.Violation, cuts, "mvcc",
 		noVersions},
-	{"starts-early", "sends a current change to a watch of a future revision", checker.Violation, cuts, "mvcc",
+	{"starts-early", "sends a current change to a watch of a future revision", record.Violation, cuts, "mvcc",
 		noVersions},
-	{"announces-the-past", "reports progress to a watch that has not started", checker.Violation, cuts, "mvcc",
+	{"announces-the-past", "reports progress to a watch that has not started", record.Violation, cuts, "mvcc",
 		noVersions},
-	{"announces-first", "reports progress before the changes that it covers", checker.Violation, cuts, "mvcc",
+	{"announces-first", "reports progress before the changes that it covers", record.Violation, cuts, "mvcc",
 		noVersions},
-	{"empty-streams", "sends nothing to the watches of a stream", checker.Unavailable, cuts, "mvcc", noVersions},
-	{"one-has-empty-streams", "sends nothing to the watches of a stream on one node", checker.Unavailable, cuts, "mvcc",
+	{"empty-streams", "sends nothing to the watches of a stream", record.Unavailable, cuts, "mvcc", noVersions},
+	{"one-has-empty-streams", "sends nothing to the watches of a stream on one node", record.Unavailable, cuts, "mvcc",
 		noVersions},
-	{"refuses-watches", "refuses a watch of old changes as compacted", checker.Violation, cuts, "mvcc", noVersions},
-	{"deletes-silently", "reports half of its deletes as having changed nothing", checker.Violation, cuts, "mvcc",
+	{"refuses-watches", "refuses a watch of old changes as compacted", record.Violation, cuts, "mvcc", noVersions},
+	{"deletes-silently", "reports half of its deletes as having changed nothing", record.Violation, cuts, "mvcc",
 		noVersions},
-	{"loses-old-versions", "fails every read of a replaced version", checker.Unavailable, cuts, "mvcc", noVersions},
-	{"trims-one-more", "also removes the entry at which it trims", checker.Violation, cuts, "retention", noRemovals},
-	{"purges-all-logs", "purges every log instead of one", checker.Violation, cuts, "retention", noRemovals},
-	{"ignores-purges", "acknowledges a purge without applying it", checker.Violation, cuts, "retention", noRemovals},
+	{"loses-old-versions", "fails every read of a replaced version", record.Unavailable, cuts, "mvcc", noVersions},
+	{"trims-one-more", "also removes the entry at which it trims", record.Violation, cuts, "retention", noRemovals},
+	{"purges-all-logs", "purges every log instead of one", record.Violation, cuts, "retention", noRemovals},
+	{"ignores-purges", "acknowledges a purge without applying it", record.Violation, cuts, "retention", noRemovals},
 }
 
 // versionOperations returns what the client declares for these workloads.

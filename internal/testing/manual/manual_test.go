@@ -17,7 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/testing/incidental"
 )
 
@@ -195,7 +195,7 @@ func follow(t *testing.T, page string, lines []string) {
 			begun := time.Now()
 			code, out := shell(t, "cd "+in+"\n"+script)
 			t.Logf("%s\nexit code %d", script, code)
-			accused := code == checker.Violation.ExitCode() || code == checker.Unavailable.ExitCode()
+			accused := code == record.Violation.ExitCode() || code == record.Unavailable.ExitCode()
 			mayMeetBug := slices.ContainsFunc(matched, func(r rule) bool { return r.mayMeetBug })
 			if accused && mayMeetBug && !slices.Contains(exits, code) {
 				links, err := incidental.Explain(filepath.Join(dir, in, "results", "runs"), begun)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/couptest"
 	"coup/internal/command/cli"
 	"coup/internal/judge"
@@ -114,7 +114,7 @@ func TestSetupsInNamespaces(t *testing.T) {
 		}
 	}
 	each("mistake", mistakes, "", func(t *testing.T, r result) {
-		require.Contains(t, []int{cli.ExitUsage, cli.ExitHarness, checker.Inconclusive.ExitCode()}, r.code)
+		require.Contains(t, []int{cli.ExitUsage, cli.ExitHarness, record.Inconclusive.ExitCode()}, r.code)
 		require.NotRegexp(t, `\[\[known_failures|suspect|FAILED`, r.output)
 		// A run in which some operations work goes on, because it may still find a violation.
 		if info, _, err := judge.Load(r.dir); err == nil && all && r.code == cli.ExitHarness {
@@ -129,7 +129,7 @@ func TestSetupsInNamespaces(t *testing.T) {
 	each("unusual", unusual, short, func(t *testing.T, r result) { require.Zero(t, r.code) })
 	stops := []setup{{"python/password expires", `rejects '> 6' 'password expired'`, "most frequent.*password expired"}}
 	each("outage", stops, "--faults none --duration 10s", func(t *testing.T, r result) {
-		require.Equal(t, checker.Unavailable.ExitCode(), r.code)
+		require.Equal(t, record.Unavailable.ExitCode(), r.code)
 	})
 }
 

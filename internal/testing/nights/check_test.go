@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 )
 
 func TestCheckAgreesWithEveryCommand(t *testing.T) {
@@ -64,11 +64,11 @@ func buildForAnyValue(t *testing.T) {
 }
 
 // verdictOf returns the verdict that a command prints, after it has compared it with the exit code.
-func verdictOf(t *testing.T, coup string, arguments ...string) checker.Verdict {
+func verdictOf(t *testing.T, coup string, arguments ...string) record.Verdict {
 	cmd := exec.CommandContext(t.Context(), coup, append(arguments, "--json")...)
 	cmd.Stderr = t.Output()
 	output, _ := cmd.Output() // the exit code says more
-	var result struct{ Verdict checker.Verdict }
+	var result struct{ Verdict record.Verdict }
 	require.NoError(t, json.Unmarshal(output, &result), arguments)
 	require.Equal(t, result.Verdict.ExitCode(), cmd.ProcessState.ExitCode(), arguments)
 	return result.Verdict

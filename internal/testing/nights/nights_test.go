@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/batch"
 	"coup/internal/results/failurerecord"
 )
@@ -82,15 +82,15 @@ func TestThirtyNights(t *testing.T) {
 				want[b.signature()] = b.state
 			}
 			if showed && !b.listed(night) {
-				wantCode = checker.Violation.ExitCode()
+				wantCode = record.Violation.ExitCode()
 			}
 		}
 		require.Equal(t, want, got, "night %d", night)
 		if wantCode == 0 && len(r.Unresolved) > 0 {
-			wantCode = checker.Inconclusive.ExitCode()
+			wantCode = record.Inconclusive.ExitCode()
 		}
 		if night == killOn {
-			require.NotEqual(t, checker.Pass, r.Verdict)
+			require.NotEqual(t, record.Pass, r.Verdict)
 			continue
 		}
 		require.Equal(t, wantCode, code, "night %d", night)

@@ -84,7 +84,7 @@ func TestOnlyEarlierDamageTaintsAFailure(t *testing.T) {
 	for i, kind := range []record.AnomalyKind{record.AnomalyProgressEarly, record.AnomalyLostWrite,
 		record.AnomalyRevisions} {
 		failures = append(failures,
-			sighting{Failure: checker.Failure{Kind: kind, Verdict: checker.Violation, At: time.Duration(i)}})
+			sighting{Failure: checker.Failure{Kind: kind, Verdict: record.Violation, At: time.Duration(i)}})
 		require.Equal(t, i == 2, relate(failures)[i].tainted)
 	}
 	require.False(t, relate(failures)[1].tainted)
@@ -105,7 +105,7 @@ func TestSymptomsThatBeginTogetherCountForOneBug(t *testing.T) {
 	const revisions = "revisions contradict each other"
 	symptom := func(signature string, fault int, since time.Duration) sighting {
 		return sighting{search: "single", since: since, Failure: checker.Failure{Signature: signature, At: time.Hour,
-			Verdict: checker.Violation, Cause: "power loss",
+			Verdict: record.Violation, Cause: "power loss",
 			Suspects: []checker.Suspect{{ID: fault, Fault: "kill-all", At: time.Minute}}}}
 	}
 	lossAfter := func(first sighting) string {

@@ -37,7 +37,7 @@ func (s sighting) beginsWith(other sighting) bool {
 // mayDamage reports whether the failure may have damaged data. Events that a watch omitted or repeated have not.
 func (s sighting) mayDamage() bool {
 	watchesOnly := s.Kind == record.AnomalyWatchMissed || s.Kind == record.AnomalyWatchOrder
-	return s.Verdict == checker.Violation && !failure.IsHarmless(s.Kind) && !watchesOnly
+	return s.Verdict == record.Violation && !failure.IsHarmless(s.Kind) && !watchesOnly
 }
 
 // compare returns the result of a control with this verdict, and its failures if they are unrelated to the sighting.

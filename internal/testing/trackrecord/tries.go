@@ -15,15 +15,16 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/knownbugs"
 	"coup/internal/process"
 )
 
 // A try is the result of one run.
 type try struct {
-	Run     string          `json:"run"` // the arguments of coup
-	Verdict checker.Verdict `json:"verdict"`
-	Reason  checker.Reason  `json:"reason"` // the first one
+	Run     string         `json:"run"` // the arguments of coup
+	Verdict record.Verdict `json:"verdict"`
+	Reason  record.Reason  `json:"reason"` // the first one
 	// Failures include the known ones, which do not fail a default run. The record keeps them, so that a signature
 	// that is added to a bug later can be looked up without another run.
 	Failures []checker.Failure `json:"failures,omitempty"`
@@ -34,7 +35,7 @@ type try struct {
 
 // counts reports whether the try says anything about the bug. Other verdicts mean that the run itself went wrong.
 func (t try) counts(b knownbugs.Bug) bool {
-	return t.Verdict == b.Verdict || t.Verdict == checker.Violation || t.Verdict == checker.Pass
+	return t.Verdict == b.Verdict || t.Verdict == record.Violation || t.Verdict == record.Pass
 }
 
 // A runner runs tries, and records those that count so that they are not repeated.
@@ -75,7 +76,7 @@ func (r *runner) tryDefault(b knownbugs.Bug, duration time.Duration, seed uint64
 	if t := r.done[arguments]; t.Stopped && !slices.ContainsFunc(t.Failures, b.Is) { // the bug's signature has changed
 		delete(r.done, arguments)
 	}
-	t, err := r.try(arguments, b.Is, func(t try) bool { return t.Verdict != checker.Harness || len(t.Failures) > 0 })
+	t, err := r.try(arguments, b.Is, func(t try) bool { return t.Verdict != record.Harness || len(t.Failures) > 0 })
 	switch {
 	case err != nil:
 		return "", err
@@ -85,7 +86,7 @@ func (r *runner) tryDefault(b knownbugs.Bug, duration time.Duration, seed uint64
 		return "found as a note", nil
 	case len(t.Failures) > 0:
 		return "another failure", nil
-	case t.Verdict == checker.Pass:
+	case t.Verdict == record.Pass:
 		return "missed", nil
 	}
 	return string(t.Verdict), nil

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/campaign/knownbugs"
 	"coup/internal/judge/failure"
 	"coup/systems/catalogue"
@@ -46,7 +46,7 @@ esac
 	return program, calls
 }
 
-var duplicate = knownbugs.Bug{Verdict: checker.Violation, Checkers: []string{"objects"}, ReasonPattern: "twice",
+var duplicate = knownbugs.Bug{Verdict: record.Violation, Checkers: []string{"objects"}, ReasonPattern: "twice",
 	Run:     "buggy",
 	Control: "fixed"}
 
@@ -58,7 +58,7 @@ func TestOnlyTheBugItselfIsCounted(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, rates{"1 of 3", "0 of 3"}, measured)
 
-	stuck := knownbugs.Bug{Verdict: checker.Unavailable, Checkers: []string{"run"}, Run: "buggy", Control: "fixed"}
+	stuck := knownbugs.Bug{Verdict: record.Unavailable, Checkers: []string{"run"}, Run: "buggy", Control: "fixed"}
 	measured, err = r.measure(stuck, 4)
 	require.NoError(t, err)
 	require.Equal(t, rates{"1 of 4", "0 of 4"}, measured)
@@ -92,7 +92,7 @@ func TestEveryBugHasAnIDAndAnEnvironment(t *testing.T) {
 		require.Regexp(t, `^--system \S+ --env `, b.Run)
 		require.Regexp(t, `^--system \S+ --env `, b.Control)
 		require.NotEqual(t, b.Run, b.Control)
-		require.False(t, b.Matches(checker.Pass, checker.Reason{}))
+		require.False(t, b.Matches(record.Pass, record.Reason{}))
 	}
 }
 

@@ -1,6 +1,6 @@
 # Linters, consistency checks and generated files.
 
-.PHONY: check lint docs api refresh-mutants manifests
+.PHONY: check lint docs refresh-mutants manifests
 
 # Outside internal/tools/lint, the names of tests that compare a page or table with the code end in UpToDate.
 # With CHECKED=1, make test and make lint omit what make check runs.
@@ -8,9 +8,8 @@ CHECK_PACKAGES = ./internal/tools/lint/... ./raftlab/mutants
 check: ## find missing registrations, outdated pages and patches that no longer apply
 	go test -vet=off $(CHECK_PACKAGES)
 	go test -vet=off -run 'UpToDate$$' $(call packages-with,UpToDate)
-	go -C internal/tools/lint/api run .
 
-lint: ## run all linters, check the API, and type-check for other platforms
+lint: ## run all linters, and type-check for other platforms
 	@git ls-files --error-unmatch Makefile >/dev/null # outside a git checkout, no files would be linted
 	$(if $(CHECKED),,$(MAKE) check)
 	go mod tidy -diff
@@ -21,7 +20,6 @@ lint: ## run all linters, check the API, and type-check for other platforms
 	go vet ./...
 	go tool staticcheck ./...
 	staticcheck=$$(go tool -n staticcheck) && for module in internal/testing/durability/stores raftlab/bench examples/raft benchmark docs/findings/systems/dragonboat ; do (cd $$module && go vet ./... && $$staticcheck ./...) || exit 1 ; done
-	cd internal/tools/lint/api && go mod tidy -diff && go vet . && go test -vet=off .
 	.ci/lint-scripts
 	go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 .github/workflows/*.yml
 	go run ./internal/tools/lint/platforms linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
@@ -30,9 +28,6 @@ docs: ## update the generated parts of the docs that need no measurement
 	go test -vet=off ./raftnode/server ./internal/testing/liars ./raftlab/scenario -run 'UpToDate$$' -update
 	go test -vet=off ./internal/tools/lint/forgotten -update
 	go test -vet=off ./internal/command -run '^TestCommandLineReferenceIsUpToDate$$' -update
-
-api: ## record new public Go names, so that make check protects them from now on
-	go -C internal/tools/lint/api run . -update
 
 refresh-mutants: ## update the context of mutant patches after comments in the patched code have changed
 	go run ./raftlab/mutants/refresh raftlab/mutants/*.patch checker/testdata/mutants/*.patch

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/run/runner"
 	"coup/raftnode/client"
@@ -131,14 +132,14 @@ func (l *load) note(e history.Event) {
 }
 
 // judge checks the clients' history against the workload's model.
-func (l *load) judge(ctx context.Context) (broken []checker.Reason, answered int, err error) {
+func (l *load) judge(ctx context.Context) (broken []record.Reason, answered int, err error) {
 	ops, err := history.Ops(l.events)
 	if err != nil {
 		return nil, 0, err
 	}
 	report := checker.CheckHistory(ctx, ops, nil, checker.Options{Workers: 1, Model: l.kind.Model()})
 	for _, reason := range report.Reasons {
-		if reason.Verdict == checker.Violation {
+		if reason.Verdict == record.Violation {
 			broken = append(broken, reason)
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/record"
+	"coup/checker/register"
 	"coup/history"
 )
 
@@ -61,9 +63,9 @@ func requireSound(t *testing.T, seed uint64, w *world) (answered int) {
 	}
 	ops, err := history.Ops(w.events)
 	require.NoError(t, err, "seed %d", seed)
-	judged := checker.Linearizability(t.Context(), checker.Evidence{Ops: ops}, checker.Options{Workers: 1})
+	judged := checker.Linearizability(t.Context(), record.Evidence{Ops: ops}, checker.Options{Workers: 1})
 	for _, key := range judged.Suspect {
-		require.NotEqual(t, checker.NotLinearizable, key.Outcome, "seed %d: %+v", seed, key)
+		require.NotEqual(t, register.NotLinearizable, key.Outcome, "seed %d: %+v", seed, key)
 	}
 	for _, op := range ops {
 		if op.Outcome == history.OK {

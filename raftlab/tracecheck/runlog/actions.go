@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/history"
 	"coup/internal/faultspec"
 	"coup/internal/judge"
@@ -64,14 +64,14 @@ func ownActions(dir string, clock time.Time) ([]actionlog.Action, error) {
 }
 
 // fromOutside converts the harness's external observations of a run to actions.
-func fromOutside(evidence checker.Evidence) (all []actionlog.Action) {
+func fromOutside(evidence record.Evidence) (all []actionlog.Action) {
 	add := func(at time.Duration, a actionlog.Action) {
-		if at != checker.Never && at != history.Never {
+		if at != record.Never && at != history.Never {
 			a.Time = at
 			all = append(all, a)
 		}
 	}
-	for _, s := range checker.LeaderSpans(evidence.Observations) {
+	for _, s := range record.LeaderSpans(evidence.Observations) {
 		node := raft.NodeID(s.Node)
 		switch {
 		case s.Silent:
@@ -101,7 +101,7 @@ func fromOutside(evidence checker.Evidence) (all []actionlog.Action) {
 			Text: op.Key + " " + answer})
 	}
 	for _, f := range evidence.Faults {
-		if f.Attempt == checker.Skipped {
+		if f.Attempt == record.Skipped {
 			continue
 		}
 		for _, target := range f.Targets {

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/internal/judge"
 	"coup/internal/results/report"
@@ -62,7 +61,7 @@ func (f *follower) prepare(events []nemesis.Event) {
 // Every node in members must have a log. Action times are converted to the run's clock, whose zero point is clock; if
 // clock is the zero time, they are left unchanged. The logs must also account for the node statuses in said.
 func (f *follower) Judge(dir string, clock time.Time, events []nemesis.Event, members []string,
-	said []checker.Observation) (*checker.Finding, error) {
+	said []record.Observation) (*record.Finding, error) {
 	paths, err := fs.Glob(os.DirFS(dir), "nodes/*/actions.ndjson") // dir itself must not be treated as a pattern
 	if err != nil || len(paths) == 0 {
 		return nil, err
@@ -71,7 +70,7 @@ func (f *follower) Judge(dir string, clock time.Time, events []nemesis.Event, me
 	f.prepare(events)
 	judge := f.checker
 	var failures error
-	finding := &checker.Finding{}
+	finding := &record.Finding{}
 	for _, path := range paths {
 		node := filepath.Base(filepath.Dir(path))
 		w := f.logs[path]
@@ -133,7 +132,7 @@ const logLag = 3 * time.Second
 type witness struct {
 	node    string
 	member  bool // the node is expected to log continuously
-	said    []checker.Observation
+	said    []record.Observation
 	reached uint64        // highest commit or start index in the log so far
 	last    time.Duration // time of the latest action
 	lacks   string        // describes the first status that the log does not account for

@@ -18,7 +18,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/model"
+	"coup/checker/stats"
 	"coup/internal/docgen"
 	"coup/internal/judge/rules"
 	"coup/internal/nemesis/faultdoc"
@@ -145,13 +146,13 @@ func TestWorkloads(t *testing.T) {
 	rows := [][]string{{"`--workload`", "operations", "what clients do, and what must hold"}}
 	for _, w := range workload.All() {
 		var operations []string
-		for _, f := range checker.Does(w.Model()) {
+		for _, f := range model.Does(w.Model()) {
 			operations = append(operations, "`"+f.String()+"`")
 		}
 		if w.Name() != workload.Documents { // only raftnode supports it
 			rows = append(rows, []string{"`" + w.Name() + "`", strings.Join(operations, ", "), w.Summary()})
 		}
-		if !slices.ContainsFunc(checker.Models(), func(m checker.Model) bool { return m.Name == w.Model() }) {
+		if !slices.ContainsFunc(model.Models(), func(m model.Model) bool { return m.Name == w.Model() }) {
 			t.Errorf("the workload %s needs the row of its model, %s, in checker/model/registry.go", w.Name(), w.Model())
 		}
 	}
@@ -209,10 +210,10 @@ func TestOptions(t *testing.T) {
 
 // Catches a figure that is counted but never shown, and a row that lacks the cell for a new column.
 func TestColumns(t *testing.T) {
-	columns(t, func(o checker.OpStats) [][]string { return report.Operations(checker.Stats{Ops: []checker.OpStats{o}}) },
+	columns(t, func(o stats.OpStats) [][]string { return report.Operations(stats.Stats{Ops: []stats.OpStats{o}}) },
 		"Invoked") // it is the sum of the others
-	columns(t, func(i checker.Impact) [][]string { return report.Impact([]checker.Impact{i}) })
-	columns(t, func(r checker.Recovery) [][]string { return report.Recovery([]checker.Recovery{r}) })
+	columns(t, func(i stats.Impact) [][]string { return report.Impact([]stats.Impact{i}) })
+	columns(t, func(r stats.Recovery) [][]string { return report.Recovery([]stats.Recovery{r}) })
 }
 
 func columns[T any](t *testing.T, table func(T) [][]string, hidden ...string) {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/model"
 	"coup/internal/checker/specification"
 )
 
@@ -153,7 +153,7 @@ func TestFilesThatPagesNameExist(t *testing.T) {
 func TestPagesExplainModels(t *testing.T) {
 	_, table, _ := strings.Cut(pages(t)["docs/checking.md"], "\n| model |")
 	table, _, _ = strings.Cut(table, "\n\n")
-	for _, m := range checker.Models() {
+	for _, m := range model.Models() {
 		if _, own := specification.WorkloadOf(m.Name); !own && !strings.Contains(table, "\n| `"+m.Name+"` |") {
 			t.Errorf("the model %s needs its row in docs/checking.md", m.Name)
 		}

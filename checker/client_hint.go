@@ -8,12 +8,12 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker/guarantee"
 	"coup/checker/internal/consistency"
 	"coup/checker/internal/hist"
 	"coup/checker/model"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/guarantee"
 	"coup/internal/format"
 )
 

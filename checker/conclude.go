@@ -7,14 +7,14 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker/doubt"
 	"coup/checker/internal/hist"
 	"coup/checker/model"
 	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/checker/stats"
-	"coup/internal/checker/doubt"
 	"coup/internal/format"
-	"coup/internal/nemesis/faultname"
+	"coup/nemesis/faultname"
 )
 
 // healTimeout is how long healing a fault may take.

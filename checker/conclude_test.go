@@ -9,11 +9,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/doubt"
 	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/checker/register"
 	"coup/history"
-	"coup/internal/checker/doubt"
 )
 
 // stopped makes the first fault stop a node, and moves the operations during that fault to another node.

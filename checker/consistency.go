@@ -9,14 +9,14 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker/doubt"
+	"coup/checker/guarantee"
 	"coup/checker/internal/consistency"
 	"coup/checker/internal/hist"
 	"coup/checker/model"
 	"coup/checker/raftstate"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/guarantee"
 	"coup/internal/format"
 )
 

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker/doubt"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
 	"coup/history/membership"
-	"coup/internal/checker/doubt"
 )
 
 const (

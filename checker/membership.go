@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"coup/checker/doubt"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history/membership"
-	"coup/internal/checker/doubt"
 	"coup/internal/format"
 )
 

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"coup/checker/doubt"
+	"coup/checker/fencing"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/fencing"
 )
 
 // doubtLockOutages makes outages inconclusive if an orphaned lock may explain them.

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"coup/checker/record"
+	"coup/checker/startup"
 	"coup/history"
-	"coup/internal/checker/startup"
 	"coup/internal/format"
 )
 

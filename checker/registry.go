@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 
+	"coup/checker/doubt"
 	"coup/checker/model"
 	"coup/checker/progress"
 	"coup/checker/raftstate"
 	"coup/checker/record"
 	"coup/checker/register"
 	"coup/history"
-	"coup/internal/checker/doubt"
 	"coup/internal/format"
 )
 

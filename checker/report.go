@@ -3,11 +3,11 @@ package checker
 import (
 	"slices"
 
+	"coup/checker/doubt"
 	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/checker/register"
 	"coup/checker/stats"
-	"coup/internal/checker/doubt"
 	"coup/internal/format"
 )
 

@@ -6,14 +6,14 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker/doubt"
+	"coup/checker/excuses"
 	"coup/checker/internal/hist"
 	"coup/checker/model"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/excuses"
 	"coup/internal/format"
-	"coup/internal/workload/sqlspec"
+	"coup/workload/sqlspec"
 )
 
 // NameResponses is the checker of responses that no correct system could give, whatever happened before.

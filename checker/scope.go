@@ -8,13 +8,13 @@ import (
 	"strconv"
 	"strings"
 
+	"coup/checker/guarantee"
 	"coup/checker/internal/hist"
 	"coup/checker/model"
 	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/history"
 	"coup/history/membership"
-	"coup/internal/checker/guarantee"
 	"coup/internal/format"
 )
 

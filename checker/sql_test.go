@@ -13,7 +13,7 @@ import (
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/faultspec"
-	"coup/internal/workload/sqlspec"
+	"coup/workload/sqlspec"
 )
 
 // Catches statements that a history file loses, or that a proof does not show.

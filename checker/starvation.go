@@ -3,9 +3,9 @@ package checker
 import (
 	"time"
 
+	"coup/checker/doubt"
 	"coup/checker/progress"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
 )
 
 // unlessStarved returns the reason for a delay beyond a limit, or a doubt if a lack of CPU time may explain it.

@@ -3,11 +3,11 @@ package checker
 import (
 	"slices"
 
+	"coup/checker/doubt"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
 	"coup/history/membership"
-	"coup/internal/checker/doubt"
 )
 
 // unfinishedChange returns the reason for a fault whose members could not be restored because the system never finished

@@ -18,9 +18,9 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/crashpoint"
+	"coup/cluster/footprint"
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
-	"coup/internal/cluster/footprint"
 	"coup/internal/process"
 )
 

@@ -19,8 +19,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"coup/cluster"
-	"coup/internal/cluster/nodelog"
-	"coup/internal/docker/compose"
+	"coup/cluster/nodelog"
+	"coup/docker/compose"
 	"coup/internal/testing/fakenode"
 )
 

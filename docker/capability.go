@@ -15,7 +15,7 @@ import (
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
 	"coup/docker/agent"
-	"coup/internal/docker/containerpool"
+	"coup/docker/containerpool"
 	"coup/internal/process"
 )
 

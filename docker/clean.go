@@ -16,7 +16,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"coup/docker/agent"
-	"coup/internal/docker/containerpool"
+	"coup/docker/containerpool"
 )
 
 // CleanOptions control what Clean removes.

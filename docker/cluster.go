@@ -22,9 +22,9 @@ import (
 	"github.com/moby/moby/client"
 
 	"coup/cluster"
+	"coup/cluster/nodelog"
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
-	"coup/internal/cluster/nodelog"
 	"coup/internal/secret"
 )
 

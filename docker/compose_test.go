@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/docker/compose"
+	"coup/docker/compose"
 )
 
 func needCompose(t *testing.T) {

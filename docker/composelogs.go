@@ -13,7 +13,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
-	"coup/internal/cluster/buildlog"
+	"coup/cluster/buildlog"
 )
 
 // The files of a Compose project in a run's directory.

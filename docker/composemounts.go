@@ -17,8 +17,8 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
 
-	"coup/internal/docker/buildcontext"
-	"coup/internal/docker/compose"
+	"coup/docker/buildcontext"
+	"coup/docker/compose"
 )
 
 // The limits on all writable bind mounts of a Compose project together.

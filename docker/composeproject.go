@@ -16,8 +16,8 @@ import (
 	"github.com/moby/moby/client"
 
 	"coup/cluster"
-	"coup/internal/cluster/buildlog"
-	"coup/internal/docker/compose"
+	"coup/cluster/buildlog"
+	"coup/docker/compose"
 	"coup/internal/process"
 )
 

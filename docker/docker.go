@@ -13,7 +13,7 @@
 // that could only be recreated without its data, which is not what a crash does.
 package docker
 
-import "coup/internal/docker/containerpool"
+import "coup/docker/containerpool"
 
 // Environment starts clusters in Docker. The zero value is ready to use.
 type Environment struct {

@@ -27,8 +27,8 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/packet"
-	"coup/internal/docker/containerpool"
-	"coup/internal/docker/containerpool/dockertestpool"
+	"coup/docker/containerpool"
+	"coup/docker/containerpool/dockertestpool"
 	"coup/internal/testing/fakenode"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
 
+	"coup/cluster/footprint"
 	"coup/cluster/nodes"
-	"coup/internal/cluster/footprint"
 )
 
 // Footprint implements footprint.Cluster. A node's data is in its data directory, and in the volumes of its image.

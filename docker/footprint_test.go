@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/cluster/footprint"
+	"coup/cluster/footprint"
 )
 
 func TestFootprintInDocker(t *testing.T) {

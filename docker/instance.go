@@ -16,7 +16,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"coup/cluster"
-	"coup/internal/docker/containerpool"
+	"coup/docker/containerpool"
 	"coup/internal/faultspec"
 	"coup/internal/process"
 )

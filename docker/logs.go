@@ -18,7 +18,7 @@ import (
 	"github.com/moby/moby/api/pkg/stdcopy"
 	"github.com/moby/moby/client"
 
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 	"coup/internal/process"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 )
 
 func TestLogsAreReadWithAndWithoutATerminal(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/moby/moby/client"
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/docker/buildcontext"
+	"coup/docker/buildcontext"
 )
 
 func TestOldImages(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
 
-	"coup/internal/docker/compose"
+	"coup/docker/compose"
 )
 
 // restartObstacle returns "" if a container can be killed and restarted with its data. Otherwise it explains what the

@@ -8,7 +8,7 @@ import (
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
-	"coup/internal/docker/containerpool"
+	"coup/docker/containerpool"
 )
 
 // A run holds the state that created and attached clusters share. Everything created for the run carries its labels, by

@@ -14,9 +14,9 @@ import (
 	"github.com/moby/moby/api/types/mount"
 
 	"coup/cluster"
+	"coup/cluster/nodelog"
+	"coup/cluster/procwatch"
 	"coup/cluster/tree"
-	"coup/internal/cluster/nodelog"
-	"coup/internal/cluster/procwatch"
 )
 
 // watch reports server processes that exit while their container keeps running. It works only if the container runs on

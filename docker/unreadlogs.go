@@ -11,7 +11,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/moby/moby/client"
 
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 )
 
 // unreadLogsTime bounds the search of one container's files.

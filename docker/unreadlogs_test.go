@@ -9,7 +9,7 @@ import (
 	"github.com/moby/moby/api/types/mount"
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 )
 
 // Catches a pass although a `broken` message may be in a log file that an ordinary user cannot follow, and a doubt

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"coup/cluster"
-	"coup/internal/nemesis/discard"
 	"coup/internal/process"
+	"coup/nemesis/discard"
 )
 
 // An Executor acts on the nodes of a cluster. With real nodes it acts in parallel and retries verification until a

@@ -8,7 +8,7 @@ import (
 
 	"coup/cluster"
 	"coup/internal/faultspec"
-	"coup/internal/nemesis/faultname"
+	"coup/nemesis/faultname"
 )
 
 // A Fault describes one way to break a cluster: how to inject it, what it needs, and how it is documented.

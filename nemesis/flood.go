@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"coup/cluster"
-	"coup/internal/nemesis/liveness"
+	"coup/nemesis/liveness"
 )
 
 // FloodLeader is the name of the fault that makes a leader's log diverge past its successor's snapshot.

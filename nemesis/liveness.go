@@ -10,7 +10,7 @@ import (
 
 	"coup/cluster"
 	"coup/internal/catchup"
-	"coup/internal/nemesis/liveness"
+	"coup/nemesis/liveness"
 )
 
 // This file tests a cluster before a fault is healed, because a restart or a returning node cures most hangs.

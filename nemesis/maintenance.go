@@ -11,7 +11,7 @@ import (
 
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/nemesis/faultname"
+	"coup/nemesis/faultname"
 )
 
 // MaintenanceGroup selects the faults of all maintenance operations. It also names their main strategy.

@@ -11,7 +11,7 @@ import (
 
 	"coup/cluster"
 	"coup/history/membership"
-	"coup/internal/nemesis/turns"
+	"coup/nemesis/turns"
 )
 
 // A Change describes the membership change that a fault makes.

@@ -12,7 +12,7 @@ import (
 
 	"coup/cluster"
 	"coup/history/membership"
-	"coup/internal/nemesis/witness"
+	"coup/nemesis/witness"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"coup/cluster"
 	"coup/history/membership"
-	"coup/internal/nemesis/discard"
-	"coup/internal/nemesis/turns"
+	"coup/nemesis/discard"
+	"coup/nemesis/turns"
 )
 
 // This file is the driver of the fault concurrent-reconfig. It sends conflicting membership changes in rounds while the

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"coup/history/membership"
-	"coup/internal/nemesis/liveness"
+	"coup/nemesis/liveness"
 )
 
 // round sends conflicting changes while the leader fails, sends more to its successor, heals the failure, and checks

@@ -22,9 +22,9 @@ import (
 	"coup/history/membership"
 	"coup/internal/judge"
 	"coup/internal/judge/proof"
-	"coup/internal/nemesis/discard"
 	"coup/internal/testing/fakecluster"
 	"coup/nemesis"
+	"coup/nemesis/discard"
 	"coup/systems"
 )
 

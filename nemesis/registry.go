@@ -7,7 +7,7 @@ import (
 
 	"coup/cluster"
 	"coup/internal/faultspec"
-	"coup/internal/nemesis/faultname"
+	"coup/nemesis/faultname"
 )
 
 // These faults are also used as parts of other faults and recipes.

@@ -9,8 +9,8 @@ import (
 
 	"coup/cluster"
 	"coup/history/membership"
-	"coup/internal/nemesis/liveness"
 	"coup/nemesis/internal/roles"
+	"coup/nemesis/liveness"
 )
 
 // ChangeRoles is the name of the fault that changes the role of a node that cannot hear of it, and tests the cluster

@@ -13,8 +13,8 @@ import (
 
 	"coup/cluster"
 	"coup/history/membership"
-	"coup/internal/nemesis/liveness"
 	"coup/nemesis/internal/roles"
+	"coup/nemesis/liveness"
 )
 
 // An episode takes the steps that package roles generates, and tests the cluster before healing it:

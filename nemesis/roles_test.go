@@ -18,8 +18,8 @@ import (
 	"coup/cluster"
 	"coup/history/membership"
 	"coup/internal/judge/proof"
-	"coup/internal/nemesis/liveness"
 	"coup/nemesis"
+	"coup/nemesis/liveness"
 	"coup/systems"
 )
 

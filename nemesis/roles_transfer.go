@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"coup/history/membership"
-	"coup/internal/nemesis/liveness"
+	"coup/nemesis/liveness"
 )
 
 const (

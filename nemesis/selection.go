@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"coup/cluster"
-	"coup/internal/nemesis/faultlist"
-	"coup/internal/nemesis/faultname"
+	"coup/nemesis/faultlist"
+	"coup/nemesis/faultname"
 )
 
 // Selection is the set of faults that a user chose.

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/nemesis/faultlist"
+	"coup/nemesis/faultlist"
 )
 
 func spelled(faults []Fault) string {

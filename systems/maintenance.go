@@ -9,8 +9,8 @@ import (
 
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/nemesis/witness"
 	"coup/nemesis"
+	"coup/nemesis/witness"
 	"coup/workload"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"coup/cluster"
-	"coup/internal/nemesis/witness"
+	"coup/nemesis/witness"
 )
 
 // Membership is the API through which coup adds and removes the members of a [Server].

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/nemesis/witness"
+	"coup/nemesis/witness"
 )
 
 // Catches an impossible listing that is retried like a failed request, and a stale one that is called impossible.

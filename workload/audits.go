@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"coup/history"
-	"coup/internal/workload/sqlspec"
+	"coup/workload/sqlspec"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"coup/checker/specification"
 	"coup/history"
-	"coup/internal/checker/specification"
 )
 
 // A Definition describes a workload, whether it is built in or added with [Register].

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"coup/history"
-	"coup/internal/workload/sqlspec"
+	"coup/workload/sqlspec"
 )
 
 // FinalReadOptions configure the final reads, which observe the state of every object at the end of a run. Zero values

@@ -3,8 +3,8 @@ package workload
 import (
 	"time"
 
+	"coup/checker/fencing"
 	"coup/history"
-	"coup/internal/checker/fencing"
 )
 
 // lockWorkload is the lock workload: clients acquire and release locks.

@@ -8,8 +8,8 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/checker/specification"
 	"coup/history"
-	"coup/internal/checker/specification"
 )
 
 // A referenceStore executes one request against the objects that it holds.

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"coup/checker/requests"
 	"coup/history"
-	"coup/internal/checker/requests"
-	"coup/internal/workload/sqlspec"
+	"coup/workload/sqlspec"
 )
 
 // A Repeater is a Load that can send a refused request again. A run does so to tell an occasional refusal from a key or

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"coup/history"
-	"coup/internal/workload/sqlspec"
+	"coup/workload/sqlspec"
 )
 
 // sqlWorkload generates the transactions for the built-in SQL client, which decides how to spell them. Package sqlspec

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/history"
-	"coup/internal/workload/sqlspec"
+	"coup/workload/sqlspec"
 )
 
 // Catches an item whose versions have no known order, and a key that the final reads leave out.

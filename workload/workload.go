@@ -40,7 +40,7 @@ import (
 	"time"
 
 	"coup/history"
-	"coup/internal/workload/sqlspec"
+	"coup/workload/sqlspec"
 )
 
 // An Op is an operation for a [Client] to execute.

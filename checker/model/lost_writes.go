@@ -10,7 +10,7 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/nemesis/faultname"
+	"coup/nemesis/faultname"
 )
 
 // DescribeLostWrites describes how many acknowledged elements are missing from the last read of each key, which nodes

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker/doubt"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/checker/register"
 	"coup/history"
-	"coup/internal/checker/doubt"
 	"coup/internal/format"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"coup/checker/internal/hist"
 	"coup/checker/record"
+	"coup/checker/specification"
 	"coup/history"
-	"coup/internal/checker/specification"
 )
 
 // A Model is a data type against which a history can be checked. Code outside the registry asks a model for its

@@ -9,12 +9,12 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"coup/checker/doubt"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/checker/register"
+	"coup/checker/specification"
 	"coup/history"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/specification"
 	"coup/internal/format"
 )
 

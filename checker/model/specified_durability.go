@@ -8,8 +8,8 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/checker/register"
+	"coup/checker/specification"
 	"coup/history"
-	"coup/internal/checker/specification"
 	"coup/internal/format"
 )
 

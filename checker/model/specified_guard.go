@@ -15,8 +15,8 @@ import (
 
 	"coup/checker/internal/hist"
 	"coup/checker/register"
+	"coup/checker/specification"
 	"coup/history"
-	"coup/internal/checker/specification"
 )
 
 // A guard runs a workload's Porcupine model without trusting it. A wrong model could pass a faulty system or accuse a

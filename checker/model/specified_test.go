@@ -16,8 +16,8 @@ import (
 
 	"coup/checker/record"
 	"coup/checker/register"
+	"coup/checker/specification"
 	"coup/history"
-	"coup/internal/checker/specification"
 )
 
 // The workload of these tests hands out three tickets per key. take returns how many it granted, and left the rest.

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker/doubt"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/checker/txn"
 	"coup/history"
-	"coup/internal/checker/doubt"
 	"coup/internal/format"
 )
 

@@ -7,14 +7,14 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker/doubt"
+	"coup/checker/excuses"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
+	"coup/checker/requests"
 	"coup/checker/stats"
 	"coup/checker/txn"
 	"coup/history"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/excuses"
-	"coup/internal/checker/requests"
 	"coup/internal/format"
 )
 

@@ -2,8 +2,8 @@ package progress
 
 import (
 	"coup/checker/internal/hist"
+	"coup/checker/requests"
 	"coup/history"
-	"coup/internal/checker/requests"
 )
 
 // leastChance is the probability below which chance does not explain the failures of a key.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/requests"
 	"coup/history"
-	"coup/internal/checker/requests"
 )
 
 func TestChanceExplainsAFailingKeyOnlyIfOtherKeysFailOftenToo(t *testing.T) {

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker/excuses"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/excuses"
-	"coup/internal/nemesis/faultname"
+	"coup/nemesis/faultname"
 )
 
 // Coverage describes how much work clients did while faults were active.

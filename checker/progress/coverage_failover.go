@@ -9,7 +9,7 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/nemesis/faultname"
+	"coup/nemesis/faultname"
 )
 
 // WindowProgress counts the operations that began during one injection of a fault. Coverage adds up all injections of a

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"coup/checker/record"
-	"coup/internal/nemesis/faultname"
+	"coup/nemesis/faultname"
 )
 
 // jointChanges sums the counts of one fault type. It returns nil if that type makes no joint changes.

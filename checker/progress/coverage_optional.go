@@ -6,7 +6,7 @@ import (
 
 	"coup/checker/internal/hist"
 	"coup/checker/record"
-	"coup/internal/nemesis/faultname"
+	"coup/nemesis/faultname"
 )
 
 // optionalGaps returns the coverage gaps of a fault type that an adaptive schedule was free to omit. Such a fault

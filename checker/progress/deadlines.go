@@ -5,12 +5,12 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker/doubt"
+	"coup/checker/excuses"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
+	"coup/checker/requests"
 	"coup/history"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/excuses"
-	"coup/internal/checker/requests"
 )
 
 // The goals for which a run waits with a deadline; see [record.IncidentDeadline]. They are stored, so their values

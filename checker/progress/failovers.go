@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker/doubt"
+	"coup/checker/excuses"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/excuses"
-	"coup/internal/checker/requests"
+	"coup/checker/requests"
 )
 
 // writeOutages returns the gaps between writes that a declared failover time limits. Reads do not end one, because

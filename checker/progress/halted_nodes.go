@@ -9,7 +9,7 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/nemesis/faultname"
+	"coup/nemesis/faultname"
 )
 
 // HaltedNodeResponses cross-checks the nemesis: a node that a fault has killed or paused cannot respond to a request

@@ -6,13 +6,13 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker/doubt"
+	"coup/checker/excuses"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/excuses"
 	"coup/internal/faultspec"
-	"coup/internal/nemesis/faultname"
+	"coup/nemesis/faultname"
 )
 
 // interruptedOutages finds the outages during which coup restarted nodes before the limit was reached. The restart may

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker/doubt"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
+	"coup/checker/requests"
 	"coup/history"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/requests"
 )
 
 // A lastPhase holds what did not work after all faults were healed.

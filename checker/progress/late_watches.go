@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker/excuses"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/excuses"
 )
 
 // resubscribeTime is how long after its last excuse a node may still overlook a waiting client. It needs no time for a

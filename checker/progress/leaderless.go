@@ -3,11 +3,11 @@ package progress
 import (
 	"slices"
 
+	"coup/checker/excuses"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/excuses"
-	"coup/internal/nemesis/faultname"
+	"coup/nemesis/faultname"
 )
 
 // BlockedByOutage reports whether a membership change could not be undone because a healthy cluster had no working

@@ -4,12 +4,12 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker/doubt"
+	"coup/checker/excuses"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
+	"coup/checker/requests"
 	"coup/history"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/excuses"
-	"coup/internal/checker/requests"
 )
 
 // A limit is a row of the table of obligations. It says how long some of them may stay open.

@@ -3,10 +3,10 @@ package progress
 import (
 	"slices"
 
+	"coup/checker/excuses"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
-	"coup/internal/checker/excuses"
-	"coup/internal/checker/requests"
+	"coup/checker/requests"
 )
 
 // keysLostWithNode returns the keys that no node served while one node was down for longer than an outage may last.

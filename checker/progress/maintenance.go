@@ -5,9 +5,9 @@ import (
 	"maps"
 	"slices"
 
+	"coup/checker/doubt"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
 	"coup/internal/format"
 )
 

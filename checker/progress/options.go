@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker/excuses"
 	"coup/checker/model"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/excuses"
 )
 
 // The defaults of the options with the same names.

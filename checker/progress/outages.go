@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker/doubt"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
+	"coup/checker/requests"
+	"coup/checker/startup"
 	"coup/history"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/requests"
-	"coup/internal/checker/startup"
 	"coup/internal/format"
 )
 

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
+	"coup/checker/doubt"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/requests"
+	"coup/checker/requests"
 	"coup/internal/format"
 )
 

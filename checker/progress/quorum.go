@@ -1,8 +1,8 @@
 package progress
 
 import (
+	"coup/checker/excuses"
 	"coup/checker/record"
-	"coup/internal/checker/excuses"
 )
 
 // Serving returns the members that can still make progress while all the given faults are active. They are healthy, can

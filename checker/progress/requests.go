@@ -7,13 +7,13 @@ import (
 	"sort"
 	"time"
 
+	"coup/checker/doubt"
+	"coup/checker/excuses"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
+	"coup/checker/requests"
+	"coup/checker/startup"
 	"coup/history"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/excuses"
-	"coup/internal/checker/requests"
-	"coup/internal/checker/startup"
 	"coup/internal/format"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/record"
+	"coup/checker/requests"
 	"coup/history"
-	"coup/internal/checker/requests"
 )
 
 // steadyWrites returns a minute of writes to three keys at two nodes. errorOf decides which of them fail.

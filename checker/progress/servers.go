@@ -3,10 +3,10 @@ package progress
 import (
 	"slices"
 
+	"coup/checker/excuses"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/excuses"
 )
 
 // Servers returns Options.Servers for the next run on the same cluster. Its arguments are those of [LacksAfter].

@@ -5,11 +5,11 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker/excuses"
 	"coup/checker/internal/hist"
 	"coup/checker/model"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/excuses"
 )
 
 // longestLease is how long a session or a lock with a lease may outlive its silent holder in a healthy cluster, in

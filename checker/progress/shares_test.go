@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/doubt"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/doubt"
 )
 
 // Catches a pass of a record in which half of all requests fail, and a doubt about a share that the probe has tested.

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker/excuses"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/excuses"
 )
 
 // sideBySide finds the periods in which nodes served one operation type beside each other, however small a part of the

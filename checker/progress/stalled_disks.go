@@ -7,7 +7,7 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/nemesis/faultname"
+	"coup/nemesis/faultname"
 )
 
 // describeStalledDisks returns a note if the cluster waited for one stalled disk until the fault was healed, in a run

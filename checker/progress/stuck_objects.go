@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker/excuses"
 	"coup/checker/internal/hist"
+	"coup/checker/requests"
 	"coup/history"
-	"coup/internal/checker/excuses"
-	"coup/internal/checker/requests"
 )
 
 // maxChance is the probability below which a series of refusals is not put down to the usual rate of refusals.

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker/excuses"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/excuses"
 )
 
 // kinds returns the operation types that must be seen to work, with read-only transactions as a separate type.

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker/doubt"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/doubt"
 	"coup/internal/format"
 )
 

@@ -9,7 +9,7 @@ import (
 	"coup/checker/internal/hist"
 	"coup/history"
 	"coup/history/membership"
-	"coup/internal/nemesis/faultname"
+	"coup/nemesis/faultname"
 )
 
 // ActiveDuring returns the faults that were or may have been active within a span.

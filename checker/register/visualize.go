@@ -12,7 +12,7 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/nemesis/faultname"
+	"coup/nemesis/faultname"
 )
 
 // Limits on a visualization. Porcupine's page grows quadratically with the number of operations, and its search time

@@ -28,8 +28,8 @@ import (
 	disks "coup/cluster/disk"
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
+	"coup/cluster/simproc"
 	"coup/host"
-	"coup/internal/cluster/simproc"
 )
 
 // Name is the name of this environment.

@@ -11,10 +11,10 @@ import (
 
 	"coup/cluster"
 	disks "coup/cluster/disk"
+	"coup/cluster/nodelog"
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
-	"coup/internal/cluster/nodelog"
-	"coup/internal/cluster/simproc"
+	"coup/cluster/simproc"
 )
 
 const (

@@ -18,9 +18,9 @@ import (
 
 	"coup/cluster"
 	disks "coup/cluster/disk"
+	"coup/cluster/nodelog"
+	"coup/cluster/simproc"
 	"coup/host"
-	"coup/internal/cluster/nodelog"
-	"coup/internal/cluster/simproc"
 )
 
 // A process is one incarnation of a node, from its start to its death. It is the [host.Host] that the node sees.

@@ -16,14 +16,14 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/disk"
+	"coup/cluster/disktrace"
 	"coup/cluster/faultnode"
 	"coup/cluster/netns/pid1"
 	"coup/cluster/nodes"
+	"coup/cluster/outside"
 	"coup/cluster/packet"
+	"coup/cluster/pinned"
 	"coup/cluster/tree"
-	"coup/internal/cluster/disktrace"
-	"coup/internal/cluster/outside"
-	"coup/internal/cluster/pinned"
 	"coup/internal/secret"
 )
 

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster"
-	"coup/internal/cluster/procwatch"
+	"coup/cluster/procwatch"
 )
 
 // Enter re-executes the current command line in new namespaces, with the same standard streams and terminal. It

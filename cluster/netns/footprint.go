@@ -6,9 +6,9 @@ import (
 	"context"
 	"strings"
 
+	"coup/cluster/footprint"
 	"coup/cluster/nodes"
 	"coup/cluster/tree"
-	"coup/internal/cluster/footprint"
 )
 
 // Footprint implements footprint.Cluster. It reads the directory behind coup's file system, so no disk fault applies.

@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 	"time"
 
+	"coup/cluster/disktrace"
 	"coup/cluster/nodes"
 	"coup/cluster/powerfs"
-	"coup/internal/cluster/disktrace"
 )
 
 var _ disktrace.Environment = (*local)(nil)

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster"
-	"coup/internal/cluster/procwatch"
+	"coup/cluster/procwatch"
 	programs "coup/internal/process"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/cluster/outside"
+	"coup/cluster/outside"
 	"coup/internal/testing/fakenode"
 	"coup/systems"
 )

@@ -20,9 +20,9 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/crashpoint"
+	"coup/cluster/disktrace"
 	"coup/cluster/faultnode"
 	"coup/cluster/tree"
-	"coup/internal/cluster/disktrace"
 )
 
 // A sandbox implements disktrace.Sandbox.

@@ -15,8 +15,8 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/netns/pid1"
-	"coup/internal/cluster/outside"
-	"coup/internal/cluster/writewatch"
+	"coup/cluster/outside"
+	"coup/cluster/writewatch"
 )
 
 // maxWrites bounds the paths that a writeLog keeps, besides the first in each directory.

@@ -17,8 +17,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
+	"coup/cluster/nodelog"
 	"coup/cluster/tree"
-	"coup/internal/cluster/nodelog"
 	"coup/internal/testing/fakenode"
 )
 

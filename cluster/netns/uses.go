@@ -10,7 +10,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/netns/pid1"
-	"coup/internal/cluster/outside"
+	"coup/cluster/outside"
 )
 
 // TraceUses implements disktrace.Environment.

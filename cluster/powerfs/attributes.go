@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster/crashpoint"
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 )
 
 var _ interface {

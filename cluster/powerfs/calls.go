@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster/crashpoint"
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 )
 
 // A node serves the kernel's requests for one inode. This file has the requests for file content; names.go and

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 )
 
 // A copier copies directories with their owners, modes, times, extended attributes and hard links. Pages of zeros

@@ -28,7 +28,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/disk"
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 )
 
 // Rules specify which changes become durable without being synced themselves.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 )
 
 // ext4 and XFS start to write a file back when a program replaces its content without an fsync. No commit waits for

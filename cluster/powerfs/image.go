@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	"coup/cluster/crashpoint"
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 )
 
 // Image implements disktrace.Replay. It copies the disk with its undo log, and applies the power loss to the copy.

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster/crashpoint"
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 	"coup/internal/testing/durability"
 )
 

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 )
 
 // An inode is a file or directory that the kernel has looked up since the disk was mounted.

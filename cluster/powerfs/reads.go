@@ -6,7 +6,7 @@ import (
 	"maps"
 	"path"
 
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 )
 
 // reads tracks what a program has seen of the files that the disk had before its first mount.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 )
 
 // The files of an image must have the modification times of the run. Some stores order their files by them, and rsync

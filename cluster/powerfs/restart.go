@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 )
 
 // Restart waits until the mount is gone, and prepares for the next Serve when only the program has exited. Dirty data

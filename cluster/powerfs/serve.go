@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster"
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 )
 
 // Device is the kernel's FUSE device.

@@ -14,7 +14,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/crashpoint"
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 )
 
 // A recorder is the part of a Disk that writes its trace. The trace has every event that changes the backing directory

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"coup/cluster/disk"
+	"coup/cluster/nodelog"
 	"coup/cluster/tree"
-	"coup/internal/cluster/nodelog"
 )
 
 // maxLogSize is the maximum size of a node's log in bytes. It is more than a normal run writes, and keeps a soak test

@@ -19,8 +19,8 @@ import (
 	"coup/cluster/disk"
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
+	"coup/cluster/pinned"
 	"coup/cluster/rpc"
-	"coup/internal/cluster/pinned"
 )
 
 // hosts is a cluster with one node per machine.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"coup/cluster"
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 )
 
 var absolutePath = regexp.MustCompile(`(?:^|[\s=:>"'])(/[\w./+@-]+)`)

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 )
 
 func TestALogThatAnArgumentNamesIsFound(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/netns/pid1"
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 	"coup/internal/testing/project"
 )
 

@@ -23,9 +23,9 @@ import (
 	"coup/cluster"
 	"coup/cluster/disk"
 	"coup/cluster/netns/pid1"
-	"coup/internal/cluster/nodelog"
-	"coup/internal/cluster/procwatch"
-	"coup/internal/cluster/writewatch"
+	"coup/cluster/nodelog"
+	"coup/cluster/procwatch"
+	"coup/cluster/writewatch"
 	"coup/internal/faultspec"
 )
 

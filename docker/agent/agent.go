@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/cluster/kubernetes/helper"
 	"coup/cluster/packet"
 	"coup/cluster/relay"
 	"coup/cluster/rpc"
-	"coup/internal/cluster/kubernetes/helper"
 )
 
 // Command is the subcommand that starts the agent in a container, and Address is where the packet agent listens.

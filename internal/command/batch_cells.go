@@ -13,16 +13,16 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"coup/cluster/buildlog"
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/search"
-	"coup/internal/cluster/buildlog"
 	"coup/internal/command/scaffold"
 	"coup/internal/command/testbed"
 	"coup/internal/run/runner"
 	"coup/internal/spec"
-	"coup/internal/systems/findings"
 	"coup/nemesis"
 	"coup/systems"
+	"coup/systems/findings"
 	"coup/systems/raftnode"
 )
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/guarantee"
 	"coup/checker/record"
-	"coup/internal/checker/guarantee"
 	"coup/internal/command/cli"
 	"coup/internal/plaintext"
 )

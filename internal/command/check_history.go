@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/guarantee"
 	"coup/checker/model"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/guarantee"
 	"coup/internal/command/cli"
 	"coup/internal/command/historyfile"
 	"coup/internal/command/terminal"

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"coup/cluster/kubernetes"
 	"coup/docker"
-	"coup/internal/cluster/kubernetes"
 	"coup/internal/command/cli"
 	"coup/internal/command/testbed"
 )

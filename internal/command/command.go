@@ -14,9 +14,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"coup/cluster/kubernetes"
 	"coup/cluster/netns"
 	"coup/internal/campaign/search"
-	"coup/internal/cluster/kubernetes"
 	"coup/internal/command/cli"
 	"coup/internal/command/terminal"
 	"coup/internal/command/testbed"
@@ -24,10 +24,10 @@ import (
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/internal/secret"
-	"coup/internal/systems/endpoints"
 	"coup/internal/version"
 	"coup/raftlab/commands"
 	"coup/systems"
+	"coup/systems/endpoints"
 )
 
 // Main runs the process's command line and exits. Commands test mine unless --system names another system. A nil mine

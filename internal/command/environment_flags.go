@@ -3,7 +3,7 @@ package command
 import (
 	"github.com/spf13/pflag"
 
-	"coup/internal/cluster/kubernetes"
+	"coup/cluster/kubernetes"
 )
 
 // bindDiskHelper adds --disk-helper. The helper has nearly full root privileges, so the user must opt in.

@@ -10,8 +10,8 @@ import (
 
 	"coup/internal/command/cli"
 	"coup/internal/secret"
-	"coup/internal/systems/endpoints"
 	"coup/systems"
+	"coup/systems/endpoints"
 )
 
 // bindEndpoints adds the flags that name endpoints. They are parsed later, because an error of the flag parser would

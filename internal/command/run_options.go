@@ -12,11 +12,11 @@ import (
 	"coup/internal/run/plan"
 	"coup/internal/run/runner"
 	"coup/internal/spec"
-	"coup/internal/systems/declaration"
-	"coup/internal/systems/endpoints"
 	"coup/nemesis"
 	"coup/raftlab/commands"
 	"coup/systems"
+	"coup/systems/declaration"
+	"coup/systems/endpoints"
 	"coup/systems/raftnode"
 )
 

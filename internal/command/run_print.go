@@ -12,9 +12,9 @@ import (
 	"coup/internal/command/terminal"
 	"coup/internal/command/testbed"
 	"coup/internal/format"
-	"coup/internal/nemesis/faultname"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/faultname"
 	"coup/systems/file"
 	"coup/systems/raftnode"
 )

@@ -9,8 +9,8 @@ import (
 
 	"coup/internal/command/scaffold"
 	"coup/internal/command/terminal"
-	"coup/internal/nemesis/faultname"
 	"coup/nemesis"
+	"coup/nemesis/faultname"
 	"coup/systems/file"
 	"coup/systems/raftnode"
 )

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"coup/checker/growth"
 	"coup/internal/campaign/soak"
-	"coup/internal/checker/growth"
 	"coup/internal/command/cli"
 	"coup/internal/command/terminal"
 	"coup/internal/command/testbed"

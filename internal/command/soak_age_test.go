@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/growth"
 	"coup/checker/record"
 	"coup/internal/campaign/soak"
-	"coup/internal/checker/growth"
 )
 
 // plantedBugs is added to the example store. It leaks memory and descriptors, and never compacts a second log. After

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"coup/internal/checker/guarantee"
+	"coup/checker/guarantee"
 	"coup/internal/plaintext"
 )
 

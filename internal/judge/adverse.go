@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
 )
 
 // Adverse reports whether a reason is about something that went wrong, and not merely about too little testing. Such a

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/doubt"
 	"coup/internal/judge/failure"
 	"coup/nemesis"
 )

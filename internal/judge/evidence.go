@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"coup/checker/record"
-	"coup/internal/checker/startup"
+	"coup/checker/startup"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
 )

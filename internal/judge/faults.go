@@ -9,9 +9,9 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/judge/proof"
-	"coup/internal/nemesis/faultname"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
+	"coup/nemesis/faultname"
 )
 
 // JoinFaults pairs each fault's install and heal events, and returns the faults in the order in which they started. If

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/doubt"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/imagetrial"
 	"coup/internal/results/rundir"

@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/excuses"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/excuses"
 	"coup/nemesis"
 )
 

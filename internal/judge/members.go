@@ -4,11 +4,11 @@ import (
 	"fmt"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
 	"coup/internal/format"
-	"coup/internal/nemesis/faultname"
 	"coup/nemesis"
+	"coup/nemesis/faultname"
 )
 
 // membershipDoubts reports the acknowledged changes that were dropped, and the first learners that never caught up. A

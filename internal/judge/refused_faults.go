@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/doubt"
+	"coup/checker/excuses"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/excuses"
 	"coup/internal/format"
 	"coup/internal/results/rundir"
 	"coup/nemesis"

@@ -9,11 +9,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/excuses"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/crashpoint"
 	"coup/history"
-	"coup/internal/checker/excuses"
 	"coup/internal/judge/proof"
 	"coup/internal/testing/fakecluster"
 	"coup/nemesis"

@@ -10,9 +10,9 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/internal/judge/actions"
-	"coup/internal/nemesis/faultname"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
+	"coup/nemesis/faultname"
 )
 
 // recordedScope returns what run.json and faults.jsonl contribute to the scope of a run's verdict.

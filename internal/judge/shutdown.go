@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/progress"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
 )

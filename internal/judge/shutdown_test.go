@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/excuses"
 	"coup/checker/record"
-	"coup/internal/checker/excuses"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
 )

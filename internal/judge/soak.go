@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/progress"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
 	"coup/internal/judge/exits"
-	"coup/internal/nemesis/faultname"
+	"coup/nemesis/faultname"
 )
 
 // A Soak judges the windows of a soak together. Only coverage adds up: every [Adverse] reason of a window is a reason

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/progress"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
 )
 
 func TestAnUnprovenInjectionIsNoCoverageGap(t *testing.T) {

@@ -1,8 +1,8 @@
 package judge
 
 import (
+	"coup/checker/doubt"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
 )
 
 // doubtStarvedStarts makes it inconclusive that no cluster formed after a crash in its first start, if the nodes were

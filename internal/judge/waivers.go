@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
 	"coup/internal/format"
 	"coup/internal/results/rundir"
 )

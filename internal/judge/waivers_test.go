@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
 )

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"coup/internal/checker/guarantee"
+	"coup/checker/guarantee"
 	"coup/internal/plaintext"
 	"coup/internal/secret"
 )

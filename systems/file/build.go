@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"strings"
 
-	"coup/internal/cluster/buildlog"
-	"coup/internal/docker/buildcontext"
-	"coup/internal/docker/compose"
-	"coup/internal/docker/dockerignore"
+	"coup/cluster/buildlog"
+	"coup/docker/buildcontext"
+	"coup/docker/compose"
+	"coup/docker/dockerignore"
 	"coup/internal/process"
 	"coup/systems"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/cluster/buildlog"
+	"coup/cluster/buildlog"
 )
 
 // Catches a compiler's message that is cut to the last line, and warnings that are lost.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"coup/internal/cluster/pinned"
+	"coup/cluster/pinned"
 	"coup/systems"
 )
 

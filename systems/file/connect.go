@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"coup/cluster"
-	"coup/internal/cluster/buildlog"
+	"coup/cluster/buildlog"
 	"coup/internal/namespace"
 	"coup/systems"
 )

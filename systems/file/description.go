@@ -17,9 +17,9 @@ import (
 	"coup/internal/faultspec"
 	"coup/internal/judge/failure"
 	"coup/internal/plaintext"
-	"coup/internal/systems/findings"
-	"coup/internal/workload/sqlspec"
+	"coup/systems/findings"
 	"coup/workload"
+	"coup/workload/sqlspec"
 )
 
 // description holds the contents of a system file.

@@ -13,10 +13,10 @@ import (
 
 	"coup/checker/model"
 	"coup/cluster"
-	"coup/internal/cluster/buildlog"
-	"coup/internal/systems/sqlclient"
+	"coup/cluster/buildlog"
 	"coup/nemesis"
 	"coup/systems"
+	"coup/systems/sqlclient"
 )
 
 // A System is a system under test that a TOML file describes.

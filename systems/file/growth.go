@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"coup/internal/checker/growth"
+	"coup/checker/growth"
 	"coup/internal/plaintext"
 )
 

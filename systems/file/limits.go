@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker/doubt"
 	"coup/cluster"
-	"coup/internal/checker/doubt"
 	"coup/systems"
 )
 

@@ -4,10 +4,10 @@ import (
 	"reflect"
 	"strings"
 
+	"coup/checker/guarantee"
 	"coup/checker/model"
 	"coup/checker/txn"
 	"coup/cluster"
-	"coup/internal/checker/guarantee"
 	"coup/internal/plaintext"
 	"coup/workload"
 )

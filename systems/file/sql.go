@@ -9,12 +9,12 @@ import (
 	"slices"
 	"time"
 
-	"coup/internal/systems/sqlclient"
-	"coup/internal/workload/sqlspec"
 	"coup/nemesis"
 	"coup/nemesis/strategy"
 	"coup/systems"
+	"coup/systems/sqlclient"
 	"coup/workload"
+	"coup/workload/sqlspec"
 )
 
 // sqlTable is the TOML form of sqlclient.Config. It has no password, because a run stores its system file.

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker/guarantee"
 	"coup/checker/txn"
 	"coup/cluster"
-	"coup/internal/checker/guarantee"
 	"coup/internal/format"
 	"coup/internal/plaintext"
 	"coup/workload"

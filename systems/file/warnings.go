@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"coup/internal/plaintext"
-	"coup/internal/systems/declaration"
-	"coup/internal/systems/findings"
 	"coup/nemesis"
 	"coup/systems"
+	"coup/systems/declaration"
+	"coup/systems/findings"
 )
 
 // Warnings returns a sentence for each part of the system file, or of the client's declaration, that is valid but

@@ -3,7 +3,7 @@ package file
 import (
 	"cmp"
 
-	"coup/internal/cluster/writewatch"
+	"coup/cluster/writewatch"
 )
 
 // MayWatchWrites returns false if coup must not watch the writes of the nodes. binary, unless empty, replaces their

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"time"
 
+	"coup/checker/doubt"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/doubt"
 	"coup/internal/format"
 )
 

@@ -13,11 +13,11 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker/guarantee"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/checker/register"
 	"coup/history"
-	"coup/internal/checker/guarantee"
 	"coup/internal/format"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/guarantee"
 	"coup/checker/record"
-	"coup/internal/checker/guarantee"
 )
 
 // Catches a loss that is not allowed when the server behind one endpoint changes, and one that is allowed only because

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker/guarantee"
 	"coup/checker/internal/hist"
 	"coup/history"
-	"coup/internal/checker/guarantee"
 )
 
 // A reference decides a small history by the definitions in docs/guides/guarantees.md. It tries every choice of the

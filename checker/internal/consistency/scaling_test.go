@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/guarantee"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/guarantee"
 )
 
 var scaled = []string{"stale-reads=1s", "monotonic-reads,read-your-writes", "eventual", "failover-loss=1s"}

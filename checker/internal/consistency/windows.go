@@ -7,11 +7,11 @@ import (
 	"sort"
 	"time"
 
+	"coup/checker/excuses"
+	"coup/checker/guarantee"
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/excuses"
-	"coup/internal/checker/guarantee"
 	"coup/internal/faultspec"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
-	"coup/internal/workload/sqlspec"
+	"coup/workload/sqlspec"
 )
 
 // Catches a kind of statement that is kept although it is not needed, or dropped although it is.

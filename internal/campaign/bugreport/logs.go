@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 	"coup/internal/results/rundir"
 	"coup/internal/run/crashimage"
 	"coup/internal/secret"

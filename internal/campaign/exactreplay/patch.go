@@ -74,7 +74,7 @@ type simulatedProcess struct {
 	onPanic func(any)
 }
 
-//go:linkname simulatedPatch coup/internal/cluster/simproc.patch
+//go:linkname simulatedPatch coup/cluster/simproc.patch
 var simulatedPatch = struct {
 	create   func(func(any)) unsafe.Pointer
 	enter    func(unsafe.Pointer) unsafe.Pointer

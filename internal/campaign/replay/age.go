@@ -3,8 +3,8 @@ package replay
 import (
 	"time"
 
+	"coup/checker/growth"
 	"coup/checker/record"
-	"coup/internal/checker/growth"
 	"coup/internal/judge"
 	"coup/internal/judge/age"
 	"coup/internal/judge/recurrence"

@@ -15,7 +15,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster"
-	"coup/internal/cluster/outside"
+	"coup/cluster/outside"
 	"coup/internal/judge/clusters"
 	"coup/internal/machine"
 	"coup/internal/process"

@@ -17,8 +17,8 @@ import (
 	"coup/internal/judge/outcome"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
-	"coup/internal/systems/findings"
 	"coup/nemesis"
+	"coup/systems/findings"
 )
 
 // A Result is the outcome of a search. Its JSON form is the content of FileClusters.

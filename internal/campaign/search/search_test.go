@@ -18,8 +18,8 @@ import (
 	"coup/internal/results/rundir"
 	"coup/internal/run/imageplan"
 	"coup/internal/run/runner"
-	"coup/internal/systems/inprocess"
 	"coup/nemesis"
+	"coup/systems/inprocess"
 )
 
 // A bug fails a cluster after some time, if the cluster has one of the faults that trigger it.

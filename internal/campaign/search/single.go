@@ -13,11 +13,11 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge/clusters"
 	"coup/internal/judge/failure"
-	"coup/internal/nemesis/faultname"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/faultname"
 )
 
 // This file stores a search with one planned cluster as an ordinary run, so that replays and scripts need not know

@@ -11,9 +11,9 @@ import (
 	"coup/checker/record"
 	"coup/internal/judge/failure"
 	"coup/internal/run/runner"
-	"coup/internal/systems/inprocess"
 	"coup/nemesis"
 	"coup/systems"
+	"coup/systems/inprocess"
 	"coup/workload"
 )
 

@@ -21,8 +21,8 @@ import (
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/internal/spec"
-	"coup/internal/systems/inprocess"
 	"coup/nemesis"
+	"coup/systems/inprocess"
 )
 
 type runFunc = func(ctx, killCtx context.Context, s runner.Setup, _ Member) (runner.Conclusion, error)

@@ -20,8 +20,8 @@ import (
 	"coup/internal/campaign/replay"
 	"coup/internal/judge/age"
 	"coup/internal/run/runner"
-	"coup/internal/systems/inprocess"
 	"coup/systems"
+	"coup/systems/inprocess"
 	"coup/workload"
 )
 

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/growth"
 	"coup/checker/record"
 	facts "coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/growth"
 	"coup/internal/judge/actions"
 	"coup/internal/results/answers"
 	"coup/internal/results/rundir"

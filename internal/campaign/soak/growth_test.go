@@ -12,14 +12,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/growth"
 	"coup/checker/record"
 	"coup/cluster"
+	"coup/cluster/footprint"
 	"coup/history"
 	"coup/internal/campaign/replay"
-	"coup/internal/checker/growth"
-	"coup/internal/cluster/footprint"
 	"coup/internal/judge/age"
-	"coup/internal/systems/inprocess"
+	"coup/systems/inprocess"
 )
 
 // swelling is a cluster whose data has grown by 100 MiB whenever it is measured.

@@ -13,8 +13,8 @@ import (
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/run/runner"
-	"coup/internal/systems/inprocess"
 	"coup/systems"
+	"coup/systems/inprocess"
 	"coup/workload"
 )
 

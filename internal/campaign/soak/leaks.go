@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	"coup/checker/doubt"
+	"coup/checker/growth"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/growth"
 	"coup/internal/format"
 	"coup/systems"
 )

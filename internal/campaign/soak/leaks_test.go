@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/doubt"
+	"coup/checker/growth"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/growth"
 	"coup/internal/results/report"
 )
 

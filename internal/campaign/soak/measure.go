@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
+	"coup/checker/growth"
 	"coup/cluster"
-	"coup/internal/checker/growth"
-	"coup/internal/cluster/footprint"
+	"coup/cluster/footprint"
 	"coup/internal/process"
 	"coup/systems"
 )

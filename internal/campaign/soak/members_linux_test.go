@@ -18,9 +18,9 @@ import (
 	"coup/cluster"
 	"coup/cluster/netns"
 	"coup/internal/run/runner"
-	"coup/internal/systems/inprocess"
 	"coup/internal/testing/fakenode"
 	"coup/nemesis"
+	"coup/systems/inprocess"
 )
 
 func TestMain(m *testing.M) {

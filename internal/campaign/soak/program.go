@@ -7,7 +7,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
-	"coup/internal/cluster/pinned"
+	"coup/cluster/pinned"
 	"coup/internal/results/rundir"
 	"coup/systems"
 )

@@ -7,10 +7,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/record"
 	facts "coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/doubt"
 	"coup/internal/judge"
 	"coup/internal/judge/exits"
 	"coup/internal/results/report"

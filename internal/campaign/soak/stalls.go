@@ -3,9 +3,9 @@ package soak
 import (
 	"slices"
 
+	"coup/checker/doubt"
 	"coup/checker/progress"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
 	"coup/internal/judge"
 )
 

@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/record"
 	facts "coup/checker/record"
-	"coup/internal/checker/doubt"
 )
 
 var (

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/growth"
 	"coup/checker/record"
 	"coup/checker/stats"
 	"coup/history"
 	"coup/internal/campaign"
-	"coup/internal/checker/growth"
 	"coup/internal/format"
 	"coup/internal/judge/outcome"
 	"coup/internal/results/report"

@@ -14,8 +14,8 @@ import (
 	"coup/history"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
-	"coup/internal/systems/inprocess"
 	"coup/systems"
+	"coup/systems/inprocess"
 	"coup/workload"
 )
 

@@ -12,7 +12,7 @@ import (
 	cputime "coup/internal/process"
 	"coup/internal/results/report"
 	"coup/internal/run/runner"
-	"coup/internal/systems/inprocess"
+	"coup/systems/inprocess"
 )
 
 // Overhead is coup's own overhead in a run, measured against a system under test that takes almost no time.

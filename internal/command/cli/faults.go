@@ -7,10 +7,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"coup/cluster"
-	"coup/internal/nemesis/faultlist"
 	"coup/internal/plaintext"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/faultlist"
 )
 
 // FaultFlags holds the flags that select faults: --faults, --faults-file and --upgrade-to.

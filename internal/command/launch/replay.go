@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"coup/cluster"
+	"coup/cluster/kubernetes"
 	"coup/internal/campaign/replay"
-	"coup/internal/cluster/kubernetes"
 	"coup/internal/command/terminal"
 	"coup/internal/command/testbed"
 	"coup/internal/spec"

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/cluster/buildlog"
+	"coup/docker/compose"
 	"coup/internal/campaign/control"
-	"coup/internal/cluster/buildlog"
 	"coup/internal/command/testbed"
-	"coup/internal/docker/compose"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
 	"coup/internal/results/web"

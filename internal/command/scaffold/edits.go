@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"coup/internal/workload/wire"
+	"coup/workload/wire"
 )
 
 // An edit replaces text that occurs once in a client.

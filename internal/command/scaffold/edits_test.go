@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/workload/wire"
+	"coup/workload/wire"
 )
 
 // Catches a client that takes an error for more than the shared table says it proves.

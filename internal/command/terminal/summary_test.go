@@ -10,10 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/record"
 	"coup/checker/stats"
 	"coup/history"
-	"coup/internal/checker/doubt"
 	"coup/internal/judge"
 	"coup/internal/results/report"
 	"coup/internal/run/runner"

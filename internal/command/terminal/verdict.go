@@ -9,15 +9,15 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/progress"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
 	"coup/internal/format"
-	"coup/internal/nemesis/faultname"
 	"coup/internal/results/answers"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
+	"coup/nemesis/faultname"
 )
 
 // Proven prints the verdict of a run whose cluster has yet to be removed.

@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 
-	"coup/internal/cluster/kubernetes"
-	"coup/internal/systems/endpoints"
+	"coup/cluster/kubernetes"
 	"coup/internal/usage"
 	"coup/systems"
+	"coup/systems/endpoints"
 	"coup/systems/raftnode"
 )
 

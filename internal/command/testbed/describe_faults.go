@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"coup/cluster"
-	"coup/internal/cluster/kubernetes"
-	"coup/internal/systems/endpoints"
+	"coup/cluster/kubernetes"
 	"coup/nemesis"
 	"coup/systems"
+	"coup/systems/endpoints"
 )
 
 // FaultInfo describes a fault for `coup faults`.

@@ -7,7 +7,7 @@ import (
 
 	"coup/cluster"
 	"coup/docker"
-	"coup/internal/docker/containerpool/dockertestpool"
+	"coup/docker/containerpool/dockertestpool"
 	"coup/internal/process"
 )
 

@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"coup/docker"
-	"coup/internal/systems/endpoints"
 	"coup/internal/usage"
 	"coup/systems"
+	"coup/systems/endpoints"
 	"coup/systems/file"
 )
 

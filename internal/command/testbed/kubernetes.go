@@ -8,8 +8,8 @@ import (
 	"os"
 
 	"coup/cluster"
+	"coup/cluster/kubernetes"
 	"coup/docker"
-	"coup/internal/cluster/kubernetes"
 	"coup/internal/run/runner"
 	"coup/internal/usage"
 	"coup/systems"

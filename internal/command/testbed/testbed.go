@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strings"
 
+	"coup/cluster/kubernetes"
 	"coup/cluster/sshhosts"
 	"coup/docker"
-	"coup/internal/cluster/kubernetes"
-	"coup/internal/systems/endpoints"
 	"coup/internal/usage"
 	"coup/systems"
+	"coup/systems/endpoints"
 )
 
 // A Testbed holds the user's settings for the environments. Its zero value is ready to use.

@@ -11,8 +11,8 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/history/membership"
-	"coup/internal/nemesis/faultname"
 	"coup/nemesis"
+	"coup/nemesis/faultname"
 )
 
 // An Action is one thing that coup did.

@@ -8,8 +8,8 @@ import (
 
 	"coup/checker/record"
 	"coup/internal/faultspec"
-	"coup/internal/nemesis/faultname"
 	"coup/nemesis"
+	"coup/nemesis/faultname"
 )
 
 // An Injection holds the recorded events of an action, for readers that need more evidence than an [Action] has.

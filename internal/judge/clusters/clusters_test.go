@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/record"
 	"coup/checker/stats"
-	"coup/internal/checker/doubt"
 )
 
 func ending(f Facts, reasons ...record.Reason) Cluster {

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
-	"coup/internal/cluster/outside"
+	"coup/cluster/outside"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
 )

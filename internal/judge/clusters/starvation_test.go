@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
 )
 
 func TestAStarvedClusterIsReplayedOnce(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
-	"coup/internal/cluster/outside"
+	"coup/cluster/outside"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/outcome"
 )

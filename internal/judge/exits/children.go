@@ -9,7 +9,7 @@ import (
 
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 )
 
 // signalNotice matches the ways in which the kernel's log, a parent or a signal handler reports a fatal signal. Its

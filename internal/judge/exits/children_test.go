@@ -7,7 +7,7 @@ import (
 
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 	"coup/internal/faultspec"
 )
 

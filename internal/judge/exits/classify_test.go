@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/excuses"
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/checker/excuses"
 	"coup/systems"
 	"coup/systems/raftnode"
 )

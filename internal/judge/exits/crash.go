@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 	"coup/systems"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker/excuses"
 	"coup/checker/record"
-	"coup/internal/checker/excuses"
 	"coup/internal/faultspec"
 )
 

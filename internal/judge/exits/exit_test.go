@@ -9,10 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/excuses"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/history/membership"
-	"coup/internal/checker/excuses"
 	"coup/internal/faultspec"
 	"coup/systems"
 )

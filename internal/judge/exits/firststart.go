@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
 )
 
 // notFormed judges a first start after which no cluster formed. Its reason replaces those of the exits that show the

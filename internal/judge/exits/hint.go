@@ -4,8 +4,8 @@ import (
 	"regexp"
 	"slices"
 
+	"coup/checker/excuses"
 	"coup/checker/record"
-	"coup/internal/checker/excuses"
 )
 
 // alreadyInitialized matches the errors of commands that work only once, such as mkdir and initdb.

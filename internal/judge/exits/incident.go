@@ -8,7 +8,7 @@ import (
 
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 )
 
 // Incident returns the record of an exit. onClock converts a time to the run's clock.

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/doubt"
+	"coup/checker/excuses"
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/excuses"
 	"coup/internal/faultspec"
 	"coup/nemesis"
 	"coup/systems"

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker/doubt"
+	"coup/checker/excuses"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/excuses"
 )
 
 // logLines judges the matching log lines that are not part of an exit.

@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"coup/checker/record"
+	"coup/checker/requests"
 	"coup/cluster"
-	"coup/internal/checker/requests"
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 	"coup/internal/judge/crashlog"
 	"coup/internal/plaintext"
 )

@@ -13,7 +13,7 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/disk"
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 )
 
 // appendLog appends to a source of n1 as an environment does, and returns the path of the stream.

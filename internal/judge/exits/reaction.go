@@ -1,9 +1,9 @@
 package exits
 
 import (
+	"coup/checker/excuses"
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/checker/excuses"
 )
 
 // A Reaction tells a run in progress what to do about an exit. The verdict does not depend on it.

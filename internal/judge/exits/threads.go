@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/doubt"
+	"coup/checker/excuses"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/excuses"
-	"coup/internal/checker/requests"
+	"coup/checker/requests"
 	"coup/internal/judge/crashlog"
 )
 

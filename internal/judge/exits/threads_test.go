@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/doubt"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
 )
 
 const (

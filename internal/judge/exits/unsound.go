@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"regexp"
 
-	"coup/internal/checker/excuses"
+	"coup/checker/excuses"
 )
 
 var (

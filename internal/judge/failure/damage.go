@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"coup/checker/excuses"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/crashpoint"
-	"coup/internal/checker/excuses"
 	"coup/nemesis"
 )
 

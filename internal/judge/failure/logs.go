@@ -9,7 +9,7 @@ import (
 
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 	"coup/internal/format"
 )
 

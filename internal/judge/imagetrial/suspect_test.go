@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/cluster/outside"
+	"coup/cluster/outside"
 )
 
 func TestOnlyEvidenceDismissesASuspect(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/cluster/outside"
 	"coup/history"
-	"coup/internal/cluster/outside"
 	"coup/internal/format"
 	"coup/internal/judge/exits"
 	"coup/internal/judge/failure"

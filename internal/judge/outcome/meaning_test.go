@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/doubt"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
 )
 
 // Catches a headline that hides a doubtful failure deep in a test, or blames a part that does not count.

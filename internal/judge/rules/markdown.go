@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
+	"coup/checker/doubt"
+	"coup/checker/excuses"
 	"coup/checker/txn"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/excuses"
 )
 
 // Markdown returns a section of the manual for each kind. It omits Look, which only `coup explain` shows.

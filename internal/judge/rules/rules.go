@@ -11,13 +11,13 @@ import (
 	"strings"
 
 	"coup/checker"
+	"coup/checker/doubt"
+	"coup/checker/excuses"
 	"coup/checker/model"
 	"coup/checker/txn"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/excuses"
 	"coup/internal/judge/failure"
-	"coup/internal/nemesis/faultname"
 	"coup/nemesis"
+	"coup/nemesis/faultname"
 )
 
 // Rule explains a name that a report uses.

@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/doubt"
+	"coup/checker/excuses"
 	"coup/checker/model"
-	"coup/internal/checker/doubt"
-	"coup/internal/checker/excuses"
 )
 
 func TestFindIgnoresCaseAndSeparators(t *testing.T) {

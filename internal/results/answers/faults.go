@@ -10,8 +10,8 @@ import (
 	"coup/checker/stats"
 	"coup/internal/format"
 	"coup/internal/judge"
-	"coup/internal/nemesis/faultname"
 	"coup/nemesis"
+	"coup/nemesis/faultname"
 )
 
 // mostNames is the length up to which a list of faults has their names.

@@ -10,8 +10,8 @@ import (
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/judge"
-	"coup/internal/nemesis/faultname"
 	"coup/nemesis"
+	"coup/nemesis/faultname"
 )
 
 // notTested lists the gaps of a test, the widest first.

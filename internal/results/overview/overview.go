@@ -15,10 +15,10 @@ import (
 	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
-	"coup/internal/nemesis/faultname"
 	"coup/internal/results/answers"
 	"coup/internal/results/failurerecord"
 	"coup/internal/results/rundir"
+	"coup/nemesis/faultname"
 )
 
 // An Overview describes a record at one time.

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 
 	"coup/checker"
+	"coup/checker/growth"
 	"coup/checker/record"
-	"coup/internal/checker/growth"
 	"coup/internal/format"
 	"coup/internal/judge"
 	"coup/internal/results/answers"

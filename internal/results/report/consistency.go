@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"coup/checker/guarantee"
 	"coup/checker/record"
-	"coup/internal/checker/guarantee"
 	"coup/internal/format"
 )
 

@@ -8,12 +8,12 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker/growth"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/growth"
-	"coup/internal/nemesis/faultname"
 	"coup/internal/plaintext"
 	"coup/internal/results/rundir"
+	"coup/nemesis/faultname"
 )
 
 // A Course summarizes consecutive runs, such as the windows of a soak, on one time axis. It divides time into stretches

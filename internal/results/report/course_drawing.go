@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/checker/growth"
+	"coup/checker/growth"
 	"coup/internal/format"
 )
 

@@ -13,8 +13,8 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge/actions"
 	"coup/internal/judge/failure"
-	"coup/internal/nemesis/faultname"
 	"coup/internal/results/rundir"
+	"coup/nemesis/faultname"
 )
 
 // EventLines returns log lines for the actions and exits between two times, and for the operations if that is set.

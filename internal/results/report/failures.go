@@ -13,9 +13,9 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge/actions"
 	"coup/internal/judge/failure"
-	"coup/internal/nemesis/faultname"
 	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
+	"coup/nemesis/faultname"
 )
 
 // A FailureLine is one labeled fact about a failure, for people.

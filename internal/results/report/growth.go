@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"coup/internal/checker/growth"
+	"coup/checker/growth"
 	"coup/internal/format"
 )
 

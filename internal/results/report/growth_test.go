@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/growth"
 	"coup/checker/record"
 	"coup/checker/stats"
-	"coup/internal/checker/growth"
 	"coup/internal/results/rundir"
 )
 

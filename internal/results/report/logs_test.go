@@ -15,7 +15,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 	"coup/internal/results/rundir"
 )
 

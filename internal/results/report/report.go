@@ -19,9 +19,9 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge/actions"
 	"coup/internal/judge/rules"
-	"coup/internal/nemesis/faultname"
 	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
+	"coup/nemesis/faultname"
 )
 
 // The reports in a run's directory.

@@ -11,8 +11,8 @@ import (
 	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/judge"
-	"coup/internal/nemesis/faultname"
 	"coup/nemesis"
+	"coup/nemesis/faultname"
 )
 
 // A ScopeLine is one statement about the scope of a verdict.

@@ -11,9 +11,9 @@ import (
 	"coup/checker/stats"
 	"coup/internal/format"
 	"coup/internal/judge/actions"
-	"coup/internal/nemesis/faultname"
 	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
+	"coup/nemesis/faultname"
 )
 
 // writeSummary writes the Markdown summary of a run or soak for a CI job's page. parts is the table of a soak's

@@ -14,7 +14,7 @@ import (
 	"coup/checker/stats"
 	"coup/history"
 	"coup/internal/format"
-	"coup/internal/nemesis/faultname"
+	"coup/nemesis/faultname"
 )
 
 // Operations returns the table of outcomes and latencies by operation type. As in all these tables, the first row is

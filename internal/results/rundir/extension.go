@@ -7,7 +7,7 @@ import (
 	"runtime/debug"
 	"strings"
 
-	"coup/internal/checker/specification"
+	"coup/checker/specification"
 	"coup/internal/format"
 	"coup/workload"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode"
 
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 	"coup/internal/format"
 )
 

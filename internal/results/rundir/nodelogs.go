@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 	"coup/internal/secret"
 	"coup/nemesis"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 )
 
 func put(t *testing.T, path, text string) {

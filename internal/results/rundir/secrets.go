@@ -10,8 +10,8 @@ import (
 	"regexp"
 	"slices"
 
+	"coup/cluster/nodelog"
 	"coup/history"
-	"coup/internal/cluster/nodelog"
 	"coup/internal/format"
 	"coup/internal/judge/exits"
 	"coup/internal/secret"

@@ -24,8 +24,8 @@ import (
 
 	"coup/checker/record"
 	"coup/cluster"
+	"coup/cluster/nodelog"
 	"coup/history"
-	"coup/internal/cluster/nodelog"
 	"coup/internal/docgen"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"

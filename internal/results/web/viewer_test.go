@@ -13,8 +13,8 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/cluster/nodelog"
 	"coup/history"
-	"coup/internal/cluster/nodelog"
 	"coup/internal/judge"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"

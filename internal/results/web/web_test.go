@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/record"
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 	"coup/internal/results/failurerecord"
 	"coup/internal/results/rundir"
 )

@@ -8,7 +8,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/crashpoint"
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 	"coup/internal/format"
 )
 

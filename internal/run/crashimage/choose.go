@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"coup/cluster/crashpoint"
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 )
 
 // modes returns the modes in which a class is tried, the most revealing first.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"coup/checker/record"
-	"coup/internal/cluster/outside"
+	"coup/cluster/outside"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/imagetrial"

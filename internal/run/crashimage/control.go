@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"coup/cluster/crashpoint"
-	"coup/internal/cluster/disktrace"
-	"coup/internal/cluster/outside"
+	"coup/cluster/disktrace"
+	"coup/cluster/outside"
 	"coup/internal/format"
 	"coup/internal/judge/imagetrial"
 )

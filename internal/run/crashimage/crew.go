@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 	"coup/internal/machine"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster/crashpoint"
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 )
 
 func TestTrialsBeginWhileCPUsAreIdle(t *testing.T) {

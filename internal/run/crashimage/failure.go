@@ -15,7 +15,7 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/crashpoint"
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/imagetrial"

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster/crashpoint"
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 )
 
 func TestAShortSearchPrefersEarlyCalls(t *testing.T) {

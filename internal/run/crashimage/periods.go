@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker/excuses"
 	"coup/checker/record"
-	"coup/internal/checker/excuses"
 	"coup/internal/faultspec"
 	"coup/internal/judge"
 	"coup/nemesis"

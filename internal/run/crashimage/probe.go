@@ -9,12 +9,12 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker/guarantee"
 	"coup/checker/model"
+	"coup/checker/requests"
 	"coup/history"
-	"coup/internal/checker/guarantee"
-	"coup/internal/checker/requests"
-	"coup/internal/workload/sqlspec"
 	"coup/workload"
+	"coup/workload/sqlspec"
 )
 
 // A probe reads and writes a cluster that has recovered, one operation at a time.

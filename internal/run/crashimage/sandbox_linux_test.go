@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"coup/cluster"
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 )
 
 // watchedSandboxes is an environment that notes which of its sandboxes have nodes at the same time.

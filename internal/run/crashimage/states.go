@@ -9,7 +9,7 @@ import (
 
 	"coup/checker"
 	"coup/cluster/crashpoint"
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 )
 
 // A source is the trace of a node in the run, or of a recovery from an image.

@@ -12,8 +12,8 @@ import (
 
 	"coup/checker/record"
 	"coup/cluster"
+	"coup/cluster/disktrace"
 	"coup/history"
-	"coup/internal/cluster/disktrace"
 	"coup/internal/judge/exits"
 	"coup/internal/judge/imagetrial"
 	"coup/internal/process"

@@ -9,7 +9,7 @@ import (
 
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 	"coup/systems"
 )
 

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"coup/checker/guarantee"
 	"coup/cluster/crashpoint"
-	"coup/internal/checker/guarantee"
 	"coup/internal/process"
 )
 

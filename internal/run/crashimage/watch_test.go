@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster/crashpoint"
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 )
 
 func TestWhichTrialsGetAWatch(t *testing.T) {

@@ -3,8 +3,8 @@ package health
 import (
 	"time"
 
+	"coup/checker/excuses"
 	"coup/history"
-	"coup/internal/checker/excuses"
 )
 
 // activeExcuses tracks when failed requests create no obligation.

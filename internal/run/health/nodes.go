@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/internal/checker/requests"
+	"coup/checker/requests"
 )
 
 // nodeFor returns the node for the nth try: the one that refused, and then the others that serve, in turn.

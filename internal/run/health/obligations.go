@@ -3,8 +3,8 @@ package health
 import (
 	"time"
 
+	"coup/checker/requests"
 	"coup/history"
-	"coup/internal/checker/requests"
 )
 
 // A Duty is a type of [Obligation].

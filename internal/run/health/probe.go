@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker/requests"
 	"coup/history"
-	"coup/internal/checker/requests"
 	"coup/workload"
 )
 

@@ -3,9 +3,9 @@ package health
 import (
 	"time"
 
+	"coup/checker/excuses"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/excuses"
 )
 
 // A round is a fault that consists of actions. Only those excuse a refusal, but they are reported when the round ends.

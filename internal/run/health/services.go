@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"coup/checker/progress"
-	"coup/internal/checker/requests"
+	"coup/checker/requests"
 	"coup/workload"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
 )

@@ -10,10 +10,10 @@ import (
 	"coup/cluster"
 	"coup/cluster/memory"
 	"coup/internal/run/runner"
-	"coup/internal/systems/inprocess"
 	"coup/nemesis"
 	"coup/nemesis/strategy"
 	"coup/systems"
+	"coup/systems/inprocess"
 )
 
 // request asks for a run of a server on a simulated cluster.

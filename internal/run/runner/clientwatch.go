@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"coup/checker/record"
+	"coup/checker/startup"
 	"coup/history"
-	"coup/internal/checker/startup"
 	"coup/nemesis"
 	"coup/systems"
 	"coup/workload"

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/guarantee"
 	"coup/checker/model"
 	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/guarantee"
 	"coup/internal/format"
 	"coup/systems"
 	"coup/workload"

@@ -13,8 +13,8 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/nemesis/witness"
 	"coup/nemesis"
+	"coup/nemesis/witness"
 	"coup/workload"
 )
 

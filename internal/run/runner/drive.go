@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"coup/history"
-	"coup/internal/nemesis/discard"
+	"coup/nemesis/discard"
 	"coup/workload"
 )
 

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/excuses"
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/checker/excuses"
 	"coup/internal/judge"
 	"coup/internal/judge/exits"
 	"coup/nemesis"

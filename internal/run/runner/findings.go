@@ -1,8 +1,8 @@
 package runner
 
 import (
+	"coup/checker/doubt"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
 )
 
 // stalledFailure returns the finding for a harness error that a stall of the machine may explain.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"coup/history"
-	"coup/internal/nemesis/liveness"
+	"coup/nemesis/liveness"
 	"coup/systems"
 	"coup/workload"
 )

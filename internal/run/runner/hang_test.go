@@ -13,8 +13,8 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/systems/inprocess"
 	"coup/systems"
+	"coup/systems/inprocess"
 	"coup/workload"
 )
 

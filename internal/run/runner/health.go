@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/excuses"
 	"coup/checker/model"
 	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/history"
-	"coup/internal/checker/excuses"
 	"coup/internal/judge"
 	"coup/internal/run/health"
 	"coup/internal/run/schedule"

@@ -11,7 +11,7 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/crashpoint"
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 	"coup/internal/format"
 	"coup/internal/judge"
 	"coup/internal/judge/failure"

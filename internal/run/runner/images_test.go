@@ -11,7 +11,7 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/cluster/disktrace"
+	"coup/cluster/disktrace"
 	"coup/internal/run/imageplan"
 	"coup/nemesis"
 )

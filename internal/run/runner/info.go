@@ -14,10 +14,10 @@ import (
 	"coup/checker/register"
 	"coup/cluster"
 	"coup/internal/results/rundir"
-	"coup/internal/systems/findings"
 	"coup/internal/version"
 	"coup/nemesis"
 	"coup/systems"
+	"coup/systems/findings"
 )
 
 // KnownFailures returns the failures that the system or the user lists as known.

@@ -12,12 +12,12 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/judge"
-	"coup/internal/nemesis/discard"
-	"coup/internal/nemesis/witness"
 	"coup/internal/random"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
+	"coup/nemesis/discard"
 	"coup/nemesis/strategy"
+	"coup/nemesis/witness"
 	"coup/workload"
 )
 

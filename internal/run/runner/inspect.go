@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"coup/checker/model"
+	"coup/checker/startup"
 	"coup/cluster"
 	"coup/cluster/packet"
 	"coup/history"
-	"coup/internal/checker/startup"
 	"coup/internal/results/rundir"
 	"coup/systems"
 	"coup/workload"

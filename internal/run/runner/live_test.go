@@ -17,8 +17,8 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/systems/inprocess"
 	"coup/systems"
+	"coup/systems/inprocess"
 	"coup/workload"
 )
 

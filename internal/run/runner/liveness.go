@@ -6,7 +6,7 @@ import (
 	"coup/checker"
 	"coup/checker/model"
 	"coup/checker/progress"
-	"coup/internal/nemesis/liveness"
+	"coup/nemesis/liveness"
 )
 
 var _ liveness.Referee = (*laneView)(nil)

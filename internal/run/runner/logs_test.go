@@ -12,7 +12,7 @@ import (
 	"coup/cluster"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
-	"coup/internal/systems/inprocess"
+	"coup/systems/inprocess"
 )
 
 // remoteLog is a cluster whose node's log arrives only when it is collected.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"coup/internal/cluster/nodelog"
+	"coup/cluster/nodelog"
 )
 
 // maxTail bounds the bytes that one call of newLines reads. Older lines are skipped.

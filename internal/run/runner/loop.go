@@ -9,14 +9,14 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/checker/startup"
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/checker/startup"
 	"coup/internal/judge/exits"
-	"coup/internal/nemesis/faultname"
 	"coup/internal/run/health"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
+	"coup/nemesis/faultname"
 	"coup/nemesis/strategy"
 	"coup/workload"
 )

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
+	"coup/checker/guarantee"
 	"coup/checker/model"
 	"coup/checker/record"
 	"coup/checker/txn"
 	"coup/cluster"
-	"coup/internal/checker/guarantee"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
 	"coup/systems"

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
+	"coup/checker/doubt"
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/checker/doubt"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
 )

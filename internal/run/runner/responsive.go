@@ -7,8 +7,8 @@ import (
 
 	"coup/checker/progress"
 	"coup/checker/record"
+	"coup/checker/requests"
 	"coup/history"
-	"coup/internal/checker/requests"
 	"coup/nemesis"
 	"coup/workload"
 )

@@ -17,9 +17,9 @@ import (
 	"coup/internal/results/rundir"
 	"coup/internal/run/imageplan"
 	"coup/internal/run/schedule"
-	"coup/internal/workload/sqlspec"
 	"coup/nemesis"
 	"coup/systems"
+	"coup/workload/sqlspec"
 )
 
 // run is one run, from the start of the nodes to the verdict. It is the same for real and simulated nodes. The plan is

@@ -12,7 +12,7 @@ import (
 	"coup/checker/model"
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/cluster/buildlog"
+	"coup/cluster/buildlog"
 	"coup/internal/format"
 	"coup/internal/results/rundir"
 	"coup/internal/run/schedule"

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"coup/checker/record"
+	"coup/checker/startup"
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/checker/startup"
 	"coup/nemesis"
 	"coup/systems"
 	"coup/workload"

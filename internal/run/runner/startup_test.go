@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker/startup"
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/checker/startup"
 	"coup/workload"
 )
 

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/checker/doubt"
-	"coup/internal/cluster/footprint"
+	"coup/cluster/footprint"
 	"coup/internal/format"
 )
 

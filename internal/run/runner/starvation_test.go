@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/doubt"
 	"coup/checker/record"
-	"coup/internal/checker/doubt"
 )
 
 // Catches a slow cluster on a starved machine that is accused or passes, a hang that starvation hides, and a wait that

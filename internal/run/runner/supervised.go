@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"coup/cluster"
-	"coup/internal/nemesis/faultname"
 	"coup/nemesis"
+	"coup/nemesis/faultname"
 )
 
 // noteLapses adds to the heal event of a fault the periods in which a supervisor's restart of a node suspended it.

@@ -11,8 +11,8 @@ import (
 
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/systems/inprocess"
 	"coup/nemesis"
+	"coup/systems/inprocess"
 )
 
 // Catches a verdict that ignores something that the run observed, recorded or was notified of.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"coup/internal/nemesis/faultname"
 	"coup/nemesis"
+	"coup/nemesis/faultname"
 )
 
 // An essential is a kind of fault that every adaptive run tests before all others. The first essential, a leader kill,

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker/requests"
 	"coup/history"
-	"coup/internal/checker/requests"
 )
 
 const (

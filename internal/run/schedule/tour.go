@@ -11,9 +11,9 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
-	"coup/internal/nemesis/faultname"
 	"coup/internal/random"
 	"coup/nemesis"
+	"coup/nemesis/faultname"
 )
 
 // StandIns returns the source of the nodes that stand in for the leader in one entry of a schedule, if the system does

@@ -16,7 +16,7 @@ import (
 	"coup/internal/judge/clusters"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
-	"coup/internal/systems/inprocess"
+	"coup/systems/inprocess"
 )
 
 // requireSameVerdictInAnyCluster gives the failure of a run to the first cluster, an additional one and a worker in

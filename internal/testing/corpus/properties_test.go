@@ -16,10 +16,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/excuses"
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/campaign/soak"
-	"coup/internal/checker/excuses"
 	"coup/internal/judge"
 	"coup/internal/results/rundir"
 	"coup/nemesis"

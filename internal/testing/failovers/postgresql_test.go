@@ -18,8 +18,8 @@ import (
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/judge"
-	"coup/internal/systems/endpoints"
 	"coup/systems"
+	"coup/systems/endpoints"
 	"coup/workload"
 )
 

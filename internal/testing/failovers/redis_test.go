@@ -18,8 +18,8 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
-	"coup/internal/systems/endpoints"
 	"coup/systems"
+	"coup/systems/endpoints"
 	"coup/workload"
 )
 

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	weak "coup/checker/guarantee"
 	"coup/checker/record"
-	weak "coup/internal/checker/guarantee"
 )
 
 // weakAnomalies has, for each faulty weak store, the anomalies of which it must show one.

@@ -13,7 +13,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
-	"coup/internal/checker/specification"
+	"coup/checker/specification"
 	"coup/internal/docgen"
 	"coup/internal/judge/rules"
 	"coup/internal/run/runner"

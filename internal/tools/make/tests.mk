@@ -2,7 +2,7 @@
 
 # Packages that start goroutines, and are tested under the race detector.
 RACE = ./raftnode/actionlog ./raftnode/bus ./raftnode/client ./raftnode/faultfs ./raftnode/gossip ./raftnode/membership ./raftnode/failpoint ./raftnode/server \
-  ./systems ./systems/etcd ./systems/file ./systems/hashicorp ./systems/nats ./systems/raftnode/... ./systems/conformance ./workload/... ./internal/run/runner/... ./internal/campaign/soak ./internal/campaign/search ./internal/run/crashimage ./internal/cluster/kubernetes/... ./nemesis/... ./cluster/... ./raftlab/sweep/whole ./raftlab/explore
+  ./systems ./systems/etcd ./systems/file ./systems/hashicorp ./systems/nats ./systems/raftnode/... ./systems/conformance ./workload/... ./internal/run/runner/... ./internal/campaign/soak ./internal/campaign/search ./internal/run/crashimage ./nemesis/... ./cluster/... ./raftlab/sweep/whole ./raftlab/explore
 
 # The seed of every run and property test that names none. `.ci/run reseeded` uses another one every night.
 TEST_SEED ?= 1

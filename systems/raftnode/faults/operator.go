@@ -10,8 +10,8 @@ import (
 
 	"coup/cluster"
 	"coup/internal/catchup"
-	"coup/internal/nemesis/turns"
 	"coup/nemesis"
+	"coup/nemesis/turns"
 	"coup/raftnode/api"
 	"coup/raftnode/client"
 	"coup/raftnode/raft"

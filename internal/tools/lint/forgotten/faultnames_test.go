@@ -14,9 +14,9 @@ func TestNothingIsDecidedByTheNameOfAFault(t *testing.T) {
 	require.Regexp(t, byName, `if strings.HasPrefix(fault.Name, "late-") {`)
 	require.Regexp(t, byName, `e.Fault != nemesis.RollingUpgrade`)
 	for _, dir := range []string{"checker", "checker/*", "checker/internal/*", "internal/judge", "internal/judge/*",
-		"internal/checker/*", "internal/campaign/*", "internal/results/*", "internal/run/runner",
+		"checker/*", "internal/campaign/*", "internal/results/*", "internal/run/runner",
 		"internal/command/launch", "internal/command/terminal", "internal/command/historyfile",
-		"internal/cluster/outside", "internal/systems/findings"} {
+		"cluster/outside", "systems/findings"} {
 		for file, text := range source(t, dir) {
 			for i, line := range strings.Split(text, "\n") {
 				if byName.MatchString(line) {

@@ -22,10 +22,10 @@ import (
 	"coup/checker/stats"
 	"coup/internal/docgen"
 	"coup/internal/judge/rules"
-	"coup/internal/nemesis/faultdoc"
 	"coup/internal/results/report"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/faultdoc"
 	"coup/systems/builtin"
 	"coup/workload"
 )

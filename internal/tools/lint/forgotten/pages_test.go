@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/model"
-	"coup/internal/checker/specification"
+	"coup/checker/specification"
 )
 
 // pages returns the documentation in this repository, by path from its root.

@@ -16,7 +16,7 @@ import (
 )
 
 // layers lists the directories from the top layer down. A package imports only from its own layer and from later ones.
-// The directory X includes internal/X, which holds the private code that X shares with higher layers.
+// A name stands for a directory at the top level or in internal.
 var layers = [][]string{
 	{"", "cmd", "command", "couptest", "raftlab", "examples", "testing", "tools"},
 	{"campaign"},

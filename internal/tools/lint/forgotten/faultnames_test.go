@@ -14,7 +14,7 @@ func TestNothingIsDecidedByTheNameOfAFault(t *testing.T) {
 	require.Regexp(t, byName, `if strings.HasPrefix(fault.Name, "late-") {`)
 	require.Regexp(t, byName, `e.Fault != nemesis.RollingUpgrade`)
 	for _, dir := range []string{"checker", "checker/*", "checker/internal/*", "internal/judge", "internal/judge/*",
-		"checker/*", "internal/campaign/*", "internal/results/*", "internal/run/runner",
+		"internal/campaign/*", "internal/results/*", "internal/run/runner",
 		"internal/command/launch", "internal/command/terminal", "internal/command/historyfile",
 		"cluster/outside", "systems/findings"} {
 		for file, text := range source(t, dir) {

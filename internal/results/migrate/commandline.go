@@ -1,0 +1,109 @@
+package migrate
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// renamedFlags maps the former names of coup's flags to today's.
+var renamedFlags = map[string]string{"max-reign": "max-leadership", "out": "output", "raftnode": "binary"}
+
+// Arguments returns a stored command line of coup in today's flags and fault names. It may start with the program's
+// name. Words that need no change stay as they are.
+func Arguments(stored []string) []string {
+	words := slices.Clone(stored)
+	flags := flagsIn(words)
+	system := ""
+	for _, f := range flags {
+		if f.name == "system" {
+			system = f.value()
+		}
+	}
+	for _, f := range flags {
+		if name, renamed := renamedFlags[f.name]; renamed {
+			f.rename(name)
+		}
+		switch f.name {
+		case "faults":
+			f.set(faultList(system, f.value()))
+		case "recipe":
+			f.set(FaultName(f.value()))
+		case "node-flag":
+			f.set(nodeFlag(system, f.value()))
+		}
+	}
+	return words
+}
+
+// A flag is a view of one flag in a command line.
+type flag struct {
+	name  string   // without the dashes, in lower case
+	words []string // --name=value, or --name and the next word
+}
+
+// flagsIn returns the flags in a command line. Changing them changes words.
+func flagsIn(words []string) (flags []flag) {
+	for i := 0; i < len(words); i++ {
+		text, isFlag := strings.CutPrefix(words[i], "--")
+		if !isFlag {
+			continue
+		}
+		typed, _, joined := strings.Cut(text, "=")
+		f := flag{name: strings.ReplaceAll(strings.ToLower(typed), "_", "-"), words: words[i : i+1]}
+		if !joined && i+1 < len(words) && (f.name == "node-flag" || !strings.HasPrefix(words[i+1], "--")) {
+			f.words = words[i : i+2]
+			i++
+		}
+		flags = append(flags, f)
+	}
+	return flags
+}
+
+func (f flag) value() string {
+	if len(f.words) == 2 {
+		return f.words[1]
+	}
+	_, value, _ := strings.Cut(f.words[0], "=")
+	return value
+}
+
+func (f flag) set(value string) {
+	last := len(f.words) - 1
+	f.words[last] = strings.TrimSuffix(f.words[last], f.value()) + value
+}
+
+func (f flag) rename(name string) {
+	typed, _, _ := strings.Cut(f.words[0], "=")
+	f.words[0] = "--" + name + f.words[0][len(typed):]
+}
+
+// aimedAtLeader matches an item such as kill=leader, which is now written kill-leader.
+var aimedAtLeader = regexp.MustCompile(`^\s*(?i:(kill|pause|isolate))\s*=\s*leader\s*(:.*)?$`)
+
+// faultList converts the value of --faults.
+func faultList(system, stored string) string {
+	items := strings.Split(stored, ",")
+	for i, item := range items {
+		items[i] = aimedAtLeader.ReplaceAllString(FaultNameOf(system, item), "${1}-leader${2}")
+	}
+	return strings.Join(items, ",")
+}
+
+// nodeFlag converts one of the additional arguments of raftnode. Those of other systems stay as they are.
+func nodeFlag(system, stored string) string {
+	if !strings.EqualFold(cmp.Or(system, "raftnode"), "raftnode") {
+		return stored
+	}
+	if value, found := strings.CutPrefix(stored, "--at-max-reign"); found {
+		stored = "--at-max-leader-ticks" + value
+	}
+	switch stored {
+	case "abdicate":
+		return "step-down"
+	case "--at-max-leader-ticks=abdicate":
+		return "--at-max-leader-ticks=step-down"
+	}
+	return stored
+}

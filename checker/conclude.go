@@ -14,7 +14,6 @@ import (
 	"coup/checker/record"
 	"coup/checker/stats"
 	"coup/internal/format"
-	"coup/nemesis/faultname"
 )
 
 // healTimeout is how long healing a fault may take.
@@ -239,11 +238,11 @@ func concludeHarness(run checkState) (summary string, reasons []record.Reason) {
 			}
 		case f.Healing == record.NotHealed && excuse != "":
 			reasons = append(reasons, record.Reason{Verdict: record.Inconclusive, Doubt: doubt.Stalled, Text: fmt.Sprintf(
-				"%s, injected at %s, did not heal: %s. However, %s", faultname.Printed(f.Name), hist.Time(f.Begun), f.Reason, excuse)})
+				"%s, injected at %s, did not heal: %s. However, %s", f.Name, hist.Time(f.Begun), f.Reason, excuse)})
 		case f.Healing == record.NotHealed:
-			broken("%s, injected at %s, did not heal: %s.", faultname.Printed(f.Name), hist.Time(f.Begun), f.Reason)
+			broken("%s, injected at %s, did not heal: %s.", f.Name, hist.Time(f.Begun), f.Reason)
 		case f.Healing == record.Unhealed && f.Attempt != record.Skipped && evidence.Complete() && !proven:
-			broken("%s, injected at %s, was never healed.", faultname.Printed(f.Name), hist.Time(f.Begun))
+			broken("%s, injected at %s, was never healed.", f.Name, hist.Time(f.Begun))
 		}
 	}
 	if !run.options.Troubled { // a background fault may have restarted or resumed the node
@@ -277,7 +276,7 @@ func breaches(faults []record.Fault) (broken []record.Reason) {
 	for _, f := range faults {
 		if f.Breach != "" {
 			broken = append(broken, record.Anomaly{Kind: record.AnomalyBreach, Since: f.Begun, Message: f.Breach}.
-				Reason(record.Violation, "During %s, injected at %s: %s.", faultname.Printed(f.Name), hist.Time(f.Begun), f.Breach))
+				Reason(record.Violation, "During %s, injected at %s: %s.", f.Name, hist.Time(f.Begun), f.Breach))
 		}
 	}
 	return broken

@@ -45,7 +45,7 @@ func TestAnExclusionFromDefaultRemovesTheWholeClass(t *testing.T) {
 
 func TestACustomFaultReplacesABuiltInName(t *testing.T) {
 	command := func(cluster.Launch) []string { return nil }
-	for _, name := range []string{"kill-node", "crash-point", "split", "default", "network", "rest"} {
+	for _, name := range []string{"kill-node", "crash-point", "split", "default", "network", "corruption"} {
 		own, err := nemesis.Own{Name: name, Begin: command, Proof: command}.Fault()
 		require.NoError(t, err)
 		s, err := nemesis.Choose(name, own)

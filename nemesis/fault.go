@@ -8,7 +8,6 @@ import (
 
 	"coup/cluster"
 	"coup/internal/faultspec"
-	"coup/nemesis/faultname"
 )
 
 // A Fault describes one way to break a cluster: how to inject it, what it needs, and how it is documented.
@@ -111,19 +110,19 @@ func (s *Scene) PreviousTargets() []string {
 // Check returns nil if the fault can be injected into c, and otherwise an error that gives the reason and a remedy.
 func (f Fault) Check(c cluster.Cluster) error {
 	if n := len(c.Nodes()); n < f.Minimum {
-		return fmt.Errorf("%s needs at least %d nodes: this cluster has %d", f.Label(), f.Minimum, n)
+		return fmt.Errorf("%s needs at least %d nodes: this cluster has %d", f.Name, f.Minimum, n)
 	}
 	if f.Failpoints && !byMachine(c, f.Below) {
 		if err := failpointsOf(c); err != nil {
 			if m, ok := c.(cluster.MachineBreaker); ok && f.Below != "" {
 				err = fmt.Errorf("%w, or a machine that can inject the fault from outside (%w)", err, m.ByMachine(f.Below))
 			}
-			return fmt.Errorf("%s needs %w", f.Label(), err)
+			return fmt.Errorf("%s needs %w", f.Name, err)
 		}
 	}
 	for _, missing := range f.Uses {
 		if err := missing(c); err != nil {
-			return fmt.Errorf("%s needs %w", f.Label(), err)
+			return fmt.Errorf("%s needs %w", f.Name, err)
 		}
 	}
 	if f.Suits == nil {
@@ -199,14 +198,6 @@ func Slots(faults ...Fault) (slots int) {
 }
 
 func (f Fault) inAll() bool { return !f.OnRequest && !f.Failpoints }
-
-// Label returns the name to show to users. It differs from Name, which records keep, if the fault was renamed.
-func (f Fault) Label() string {
-	if f.custom {
-		return f.Name
-	}
-	return faultname.Printed(f.Name)
-}
 
 // Custom reports whether the system under test defines the fault. Its name then says nothing about it: a custom fault
 // may have the name of a built-in one, which it replaces.

@@ -11,7 +11,6 @@ import (
 
 	"coup/cluster"
 	"coup/history"
-	"coup/nemesis/faultname"
 )
 
 // MaintenanceGroup selects the faults of all maintenance operations. It also names their main strategy.
@@ -42,7 +41,7 @@ func (m Maintenance) Validate() error {
 	switch {
 	case !customName.MatchString(m.Name):
 		return errors.New("the name is not valid: use lowercase letters, digits and dashes")
-	case slices.Contains(reserved, m.Name) || faultname.Stored(m.Name) != m.Name:
+	case slices.Contains(reserved, m.Name):
 		return errors.New("the name already has a meaning in --faults: choose another")
 	case len(ways) != 1:
 		return errors.New("it needs exactly one of a command, a request and an operation of the workload")

@@ -267,7 +267,7 @@ func TestFaultsWithFailpointsMustBeSelected(t *testing.T) {
 	for list, want := range map[string][]nemesis.Fault{
 		"all": slices.Concat(nemesis.All(), waiting), "disk,clock,messages": broken,
 		"all,disk,clock,messages": slices.Concat(nemesis.All(), waiting, broken),
-		"default,aimed,machine,disk,clock,messages,administrators,outdate-snapshot,rest,rolling-upgrade,torn-join,crash-point,power-off,amnesia,strangers": nemesis.Every(),
+		"default,aimed,machine,disk,clock,messages,joint-reconfig,superseded-snapshot,corruption,rolling-upgrade,torn-join,crash-point,power-off,amnesia,unknown-members": nemesis.Every(),
 	} {
 		found, err := nemesis.Parse(list)
 		require.NoError(t, err)
@@ -286,7 +286,7 @@ func TestFaultsWithFailpointsMustBeSelected(t *testing.T) {
 			require.ErrorContains(t, f.Check(few{puppet()}), f.Name+" needs at least 3 nodes")
 		}
 	}
-	for _, name := range []string{"administrators", "kill-leader@fsync"} {
+	for _, name := range []string{"joint-reconfig", "kill-leader@fsync"} {
 		held, err := nemesis.Parse(name)
 		require.NoError(t, err)
 		require.True(t, held[0].Failpoints)

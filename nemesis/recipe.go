@@ -14,13 +14,12 @@ import (
 // A Recipe is a fixed sequence of faults, called steps. Each step is healed, and the cluster is given time to recover,
 // before the next begins.
 type Recipe struct {
-	Name       string
-	FormerName string // a name that selects it too; may be empty
-	Summary    string
-	Nodes      int           // initial cluster size
-	Steps      []Fault       // a fault may occur several times
-	Hold       time.Duration // how long a step stays active after it is verified
-	Rest       time.Duration // delay between the end of one step and the next
+	Name    string
+	Summary string
+	Nodes   int           // initial cluster size
+	Steps   []Fault       // a fault may occur several times
+	Hold    time.Duration // how long a step stays active after it is verified
+	Rest    time.Duration // delay between the end of one step and the next
 	// Graceful marks a routine maintenance procedure, which clients should barely notice.
 	Graceful bool
 }
@@ -63,7 +62,7 @@ func Recipes() []Recipe {
 func FindRecipe(name string) (Recipe, error) {
 	if name != "" { // fast path: most runs have no recipe, and simulated runs call this often
 		for _, r := range Recipes() {
-			if r.Name == name || r.FormerName == name {
+			if r.Name == name {
 				return r, nil
 			}
 		}

@@ -7,7 +7,6 @@ import (
 
 	"coup/cluster"
 	"coup/internal/faultspec"
-	"coup/nemesis/faultname"
 )
 
 // These faults are also used as parts of other faults and recipes.
@@ -232,8 +231,8 @@ func Groups() (names []string) {
 	return slices.Compact(names)
 }
 
-// IsGroup reports whether word is the name or a synonym of a group.
-func IsGroup(word string) bool { return slices.Contains(Groups(), faultname.Stored(word)) }
+// IsGroup reports whether word is the name of a group.
+func IsGroup(word string) bool { return slices.Contains(Groups(), word) }
 
 // Parse is like Choose, but returns only the selected faults, without background faults.
 func Parse(list string, own ...Fault) ([]Fault, error) {
@@ -241,9 +240,9 @@ func Parse(list string, own ...Fault) ([]Fault, error) {
 	return s.faults, err
 }
 
-// words returns the current names that Parse accepts: the faults, followed by the groups and "none".
+// words returns the names that Parse accepts: the faults, followed by the groups and "none".
 func words() []string {
 	more := slices.Concat(Groups(), []string{"none"})
 	slices.Sort(more)
-	return append(faultname.AllPrinted(Names(every)), more...)
+	return append(Names(every), more...)
 }

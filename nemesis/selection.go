@@ -7,7 +7,6 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis/faultlist"
-	"coup/nemesis/faultname"
 )
 
 // Selection is the set of faults that a user chose.
@@ -92,7 +91,6 @@ func CustomAmong(own []Fault) (custom []Fault) {
 			custom = append(custom, f)
 		} else if f.custom || !slices.ContainsFunc(every[len(faults):], same) {
 			f.custom = true
-			faultname.Keep(f.Name)
 			custom = append(custom, f)
 		}
 	}
@@ -118,7 +116,7 @@ func suggestions(own []Fault) []string {
 // adjust returns the fault with another value.
 func adjust(f Fault, value string) (Fault, error) {
 	if f.Value.With == nil {
-		return Fault{}, fmt.Errorf("%s takes no value: remove =%s", f.Label(), value)
+		return Fault{}, fmt.Errorf("%s takes no value: remove =%s", f.Name, value)
 	}
 	other, err := f.Value.With(value)
 	if err != nil {
@@ -144,9 +142,8 @@ func Spell(f Fault) string {
 
 // Find returns the fault of that name with its default value.
 func Find(name string) (Fault, bool) {
-	own := faultname.Stored(name)
 	for i := range every {
-		if every[i].Name == own {
+		if every[i].Name == name {
 			return every[i], true
 		}
 	}
@@ -224,10 +221,10 @@ func (s Selection) On(c cluster.Cluster) (faults []Fault, left []LeftOut, err er
 			(!s.adaptive || f.Strategy == "") {
 			err = fmt.Errorf(
 				"%s changes the membership; for systems other than raftnode, select it by name or with the group "+
-					"membership", f.Label())
+					"membership", f.Name)
 		}
 		if n := len(c.Nodes()); err == nil && !s.named[f.Name] && f.maintenance != nil && n < f.maintenance.MinNodes {
-			err = fmt.Errorf("%s needs at least %d nodes: this cluster has %d", f.Label(), f.maintenance.MinNodes, n)
+			err = fmt.Errorf("%s needs at least %d nodes: this cluster has %d", f.Name, f.maintenance.MinNodes, n)
 		}
 		switch {
 		case err == nil:

@@ -193,12 +193,11 @@ func choose(t *testing.T, list string) []Fault {
 	return faults
 }
 
-// Catches a synonym for a built-in fault that shadows a system's custom fault.
-func TestASystemsOwnNameComesBeforeASynonym(t *testing.T) {
+// Catches a built-in group that shadows a system's custom fault.
+func TestASystemsOwnNameComesBeforeAGroup(t *testing.T) {
 	mine := Fault{Name: "corruption", Summary: "mine"}
 	faults, err := Parse("corruption", mine)
 	require.NoError(t, err)
 	require.Equal(t, "mine", faults[0].Summary)
 	require.Len(t, faults, 1)
-	require.Equal(t, spelled(choose(t, "rest")), spelled(choose(t, "corruption")))
 }

@@ -10,7 +10,6 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/nemesis/faultname"
 )
 
 // DescribeLostWrites describes how many acknowledged elements are missing from the last read of each key, which nodes
@@ -59,7 +58,7 @@ func LostWrites(evidence record.Evidence) record.Reason {
 		"from %s to %s", len(lost), acknowledged, hist.List(slices.Sorted(maps.Keys(keys)), 5),
 		hist.List(slices.Sorted(maps.Keys(nodes)), 5), hist.Time(first), hist.Time(latest))
 	if f := lastFault(evidence, latest); f != nil {
-		text += fmt.Sprintf(", and %s began at %s", faultname.Printed(f.Name), hist.Time(f.Begun))
+		text += fmt.Sprintf(", and %s began at %s", f.Name, hist.Time(f.Begun))
 	}
 	return record.Anomaly{Kind: record.AnomalyLostElements, Since: first, Count: len(lost)}.
 		Reason(record.Violation, "%s.", text)

@@ -10,7 +10,6 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/nemesis/faultname"
 )
 
 // Coverage describes how much work clients did while faults were active.
@@ -243,7 +242,7 @@ func Gaps(plan record.Plan, row CoverageRow, options Options) []string {
 		plan = required(plan)
 	}
 	if plan.Count > 0 && row.Windows == 0 {
-		return []string{faultname.Printed(plan.Fault) + " never happened: every attempt was skipped, cut short, or tested nothing."}
+		return []string{plan.Fault + " never happened: every attempt was skipped, cut short, or tested nothing."}
 	}
 	return coverageGaps(plan, row, nil, options.withDefaults())
 }
@@ -296,10 +295,10 @@ func coverageGaps(plan record.Plan, row CoverageRow, faults []record.Fault, opti
 	switch {
 	case row.After != nil && len(after) > 0:
 		found = append(found, fmt.Sprintf("Too few operations succeeded after %[2]s was healed: %[1]s, and %[3]d of each are required.",
-			strings.Join(after, " and "), faultname.Printed(plan.Fault), options.MinOps))
+			strings.Join(after, " and "), plan.Fault, options.MinOps))
 	case row.After == nil && !row.requiresProgress(plan) && row.OKAfter < options.MinOps:
 		found = append(found, fmt.Sprintf("Too few operations succeeded after %[2]s was healed: %[1]d, and %[3]d are required.",
-			row.OKAfter, faultname.Printed(plan.Fault), options.MinOps))
+			row.OKAfter, plan.Fault, options.MinOps))
 	}
 	return found
 }
@@ -317,7 +316,7 @@ func gapsWhileActive(plan record.Plan, row CoverageRow, faults []record.Fault, o
 		}
 	}
 	if plan.Count == 0 {
-		addGap("%s was requested, but the run was too short to inject it.", faultname.Printed(plan.Fault))
+		addGap("%s was requested, but the run was too short to inject it.", plan.Fault)
 		return found
 	}
 	if row.Windows == 0 {
@@ -333,7 +332,7 @@ func gapsWhileActive(plan record.Plan, row CoverageRow, faults []record.Fault, o
 				reason = "no injection was proven active"
 			}
 		}
-		addGap("%s never happened: %s.", faultname.Printed(plan.Fault), reason)
+		addGap("%s never happened: %s.", plan.Fault, reason)
 		return found
 	}
 	if missing := jointGap(plan, row.Joint); missing != "" {
@@ -348,10 +347,10 @@ func gapsWhileActive(plan record.Plan, row CoverageRow, faults []record.Fault, o
 		switch {
 		case row.requiresProgress(plan) && of.effective() < options.MinOps:
 			addGap("Too few %[3]s operations succeeded while %[4]s was active: %[1]d of %[2]d, and %[5]d are required.",
-				of.effective(), of.Asked, kind, faultname.Printed(plan.Fault), options.MinOps)
+				of.effective(), of.Asked, kind, plan.Fault, options.MinOps)
 		case !row.requiresProgress(plan) && of.Asked < options.MinOps && !needsEarlierSuccess(kind):
 			addGap("Too few %[2]s operations were attempted while %[3]s was active: %[1]d, and %[4]d are required.",
-				of.Asked, kind, faultname.Printed(plan.Fault), options.MinOps)
+				of.Asked, kind, plan.Fault, options.MinOps)
 		}
 	}
 	return found

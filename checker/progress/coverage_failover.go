@@ -9,7 +9,6 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/nemesis/faultname"
 )
 
 // WindowProgress counts the operations that began during one injection of a fault. Coverage adds up all injections of a
@@ -78,7 +77,7 @@ func UnprovenRecoveries(e record.Evidence, options Options) (gaps []string) {
 		case progress.lacks() != "" && !f.Brief && required && served:
 			stopped[i] = fmt.Sprintf("%s succeeded from %s to %s while %s was active on %s, although a quorum was healthy. "+
 				"The run does not show that the cluster recovers from this; use a longer --window, or --overtime.",
-				progress.lacks(), hist.Time(w.From), hist.Time(w.To), faultname.Printed(f.Name), strings.Join(f.Targets, " "))
+				progress.lacks(), hist.Time(w.From), hist.Time(w.To), f.Name, strings.Join(f.Targets, " "))
 		}
 	}
 	for i, f := range e.Faults {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"coup/checker/record"
-	"coup/nemesis/faultname"
 )
 
 // jointChanges sums the counts of one fault type. It returns nil if that type makes no joint changes.
@@ -31,5 +30,5 @@ func jointGap(plan record.Plan, j *record.JointChanges) string {
 		j = &record.JointChanges{}
 	}
 	return fmt.Sprintf("No leader was killed or partitioned during a joint change while %s was active; %d joint changes were started.",
-		faultname.Printed(plan.Fault), j.Entered)
+		plan.Fault, j.Entered)
 }

@@ -11,9 +11,9 @@ import (
 // Catches a run that passes although it was meant to take down a leader during a joint configuration change and never
 // did, and counts that are not summed across windows.
 func TestALeaderMustFailDuringAJointChange(t *testing.T) {
-	plan := record.Plan{Fault: "administrators", Count: 2, KeepsQuorum: true, Joint: true}
+	plan := record.Plan{Fault: "joint-reconfig", Count: 2, KeepsQuorum: true, Joint: true}
 	fault := func(j *record.JointChanges) record.Fault {
-		return record.Fault{Name: "administrators", Attempt: record.Installed, Joint: j}
+		return record.Fault{Name: "joint-reconfig", Attempt: record.Installed, Joint: j}
 	}
 	for _, c := range []struct {
 		name   string

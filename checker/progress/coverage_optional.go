@@ -6,7 +6,6 @@ import (
 
 	"coup/checker/internal/hist"
 	"coup/checker/record"
-	"coup/nemesis/faultname"
 )
 
 // optionalGaps returns the coverage gaps of a fault type that an adaptive schedule was free to omit. Such a fault
@@ -61,7 +60,7 @@ func unprovenAttempts(plan record.Plan, evidence record.Evidence, options Option
 }
 
 func describeUnproven(f record.Fault) string {
-	return fmt.Sprintf("%s, injected at %s, was not proven active: %s.", faultname.Printed(f.Name), hist.Time(f.Begun),
+	return fmt.Sprintf("%s, injected at %s, was not proven active: %s.", f.Name, hist.Time(f.Begun),
 		f.Reason)
 }
 

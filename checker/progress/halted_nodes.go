@@ -9,7 +9,6 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/nemesis/faultname"
 )
 
 // HaltedNodeResponses cross-checks the nemesis: a node that a fault has killed or paused cannot respond to a request
@@ -40,7 +39,7 @@ func HaltedNodeResponses(evidence record.Evidence) (found []string) {
 		if node != "" {
 			found = append(found,
 				fmt.Sprintf("%s responded at %s, although %s had stopped it at %s: the fault was not active.%s",
-					node, hist.Time(at), faultname.Printed(f.Name), hist.Time(f.From), advice))
+					node, hist.Time(at), f.Name, hist.Time(f.From), advice))
 		}
 	}
 	return found

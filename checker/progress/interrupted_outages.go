@@ -12,7 +12,6 @@ import (
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/faultspec"
-	"coup/nemesis/faultname"
 )
 
 // interruptedOutages finds the outages during which coup restarted nodes before the limit was reached. The restart may
@@ -26,7 +25,7 @@ func (a *availability) interruptedOutages() {
 			if f.Effect.Process != faultspec.ProcessKilled {
 				continue
 			}
-			name, untilHealed := faultname.Printed(f.Name), a.unexcusedUntil(gap.Span, f.To)
+			name, untilHealed := f.Name, a.unexcusedUntil(gap.Span, f.To)
 			rollback := f.Effect.Files == faultspec.FilesIntact && len(f.Down)+len(f.Killed) == 0
 			if rollback && untilHealed >= max(least, a.options.MaxGap/2) && !locks {
 				record.AddDoubt(&a.found, doubt.RolledBack, fmt.Sprintf("No %s succeeded from %s until %s was undone at %s, "+

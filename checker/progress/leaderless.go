@@ -7,7 +7,6 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/nemesis/faultname"
 )
 
 // BlockedByOutage reports whether a membership change could not be undone because a healthy cluster had no working
@@ -61,7 +60,7 @@ func (a *availability) blockedHealing() {
 		if last := lastGap(a.evidence, a.options); BlockedByOutage(a.evidence, f, a.options) {
 			a.report(record.Anomaly{Kind: record.AnomalyOutage, Since: last.From}, last, last.Length(),
 				"No working leader was seen from %s to %s although a quorum responded, so %s could not be healed.",
-				hist.Time(last.From), hist.Time(last.To), faultname.Printed(f.Name))
+				hist.Time(last.From), hist.Time(last.To), f.Name)
 		}
 	}
 }

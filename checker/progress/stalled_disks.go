@@ -7,7 +7,6 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/nemesis/faultname"
 )
 
 // describeStalledDisks returns a note if the cluster waited for one stalled disk until the fault was healed, in a run
@@ -32,7 +31,7 @@ func describeStalledDisks(e record.Evidence, options Options) []string {
 	if longest.Length() == 0 {
 		return nil
 	}
-	name := faultname.Printed(cause.Name)
+	name := cause.Name
 	return []string{fmt.Sprintf("The cluster waited for a stalled disk: while %s blocked %s, no write succeeded from %s "+
 		"until the disk resumed at %s, although a majority was healthy. To require progress, use --faults default,%s, "+
 		"or declare survives_disk_stall.", name, strings.Join(cause.Targets, " "), hist.Time(longest.From),

@@ -9,7 +9,6 @@ import (
 	"coup/checker/internal/hist"
 	"coup/history"
 	"coup/history/membership"
-	"coup/nemesis/faultname"
 )
 
 // ActiveDuring returns the faults that were or may have been active within a span.
@@ -236,7 +235,7 @@ func (f Fault) Title() string {
 	if f.Did != "" {
 		return UnknownRole(f.Did, strings.Join(f.Targets, ", "))
 	}
-	title := strings.TrimSpace(faultname.Printed(f.Name) + " " + strings.Join(f.Targets, " "))
+	title := strings.TrimSpace(f.Name + " " + strings.Join(f.Targets, " "))
 	if f.Of != "" {
 		title += " (" + f.Of + ")"
 	}

@@ -12,7 +12,6 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/record"
 	"coup/history"
-	"coup/nemesis/faultname"
 )
 
 // Limits on a visualization. Porcupine's page grows quadratically with the number of operations, and its search time
@@ -75,9 +74,9 @@ func annotations(evidence record.Evidence, span record.Span) (marks []porcupine.
 		if record.Overlapping(faults) && f.Class != "" { // each class gets its own row
 			row += ": " + f.Class
 		}
-		mark(record.Span{From: f.Begun, To: f.Cleared}, porcupine.Annotation{Tag: row, Description: faultname.Printed(f.Name),
+		mark(record.Span{From: f.Begun, To: f.Cleared}, porcupine.Annotation{Tag: row, Description: f.Name,
 			BackgroundColor: "#ffd6d6",
-			Details:         fmt.Sprintf("%s of %v, proven active at %s", faultname.Printed(f.Name), f.Targets, hist.Time(f.From))})
+			Details:         fmt.Sprintf("%s of %v, proven active at %s", f.Name, f.Targets, hist.Time(f.From))})
 	}
 	for _, l := range record.LeaderSpans(evidence.Observations) {
 		if l.Leads > 0 {

@@ -15,7 +15,6 @@ import (
 	"coup/internal/command/scaffold"
 	"coup/internal/run/runner"
 	"coup/nemesis"
-	"coup/nemesis/faultname"
 	"coup/raftlab/commands"
 	"coup/raftlab/sim"
 	"coup/systems/builtin"
@@ -128,7 +127,7 @@ func completeFaults(_ *cobra.Command, _ []string, typed string) (lists []string,
 }
 
 func faultNames() []string {
-	return faultname.AllPrinted(nemesis.Names(append(nemesis.Every(), nemesis.Ambient()...)))
+	return nemesis.Names(append(nemesis.Every(), nemesis.Ambient()...))
 }
 
 // mostRuns is the maximum number of runs offered as completions.

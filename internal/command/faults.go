@@ -16,7 +16,6 @@ import (
 	"coup/internal/results/rundir"
 	"coup/nemesis"
 	"coup/nemesis/faultdoc"
-	"coup/nemesis/faultname"
 	"coup/systems"
 	"coup/systems/builtin"
 	"coup/systems/raftnode"
@@ -172,7 +171,7 @@ func printFaults(t *terminal.Terminal, infos []testbed.FaultInfo, where []testbe
 				in = append(in, e.Name)
 			}
 		}
-		rows = append(rows, []string{faultname.Printed(f.Name), cmp.Or(strings.Join(in, " "), "-"),
+		rows = append(rows, []string{f.Name, cmp.Or(strings.Join(in, " "), "-"),
 			short.Replace(f.Systems), f.Does})
 	}
 	t.List(rows)
@@ -194,7 +193,7 @@ func printFaultGroups(t *terminal.Terminal) {
 		var names []string
 		for _, f := range nemesis.Every() {
 			if slices.Contains(nemesis.GroupsOf(f), group) {
-				names = append(names, f.Label())
+				names = append(names, f.Name)
 			}
 		}
 		groups = append(groups, [2]string{group, strings.Join(names, ", ")})
@@ -202,7 +201,7 @@ func printFaultGroups(t *terminal.Terminal) {
 	var excluded []string
 	for _, f := range nemesis.Every() {
 		if !slices.Contains(nemesis.GroupsOf(f), cli.AllFaults) {
-			excluded = append(excluded, f.Label())
+			excluded = append(excluded, f.Name)
 		}
 	}
 	groups = append(groups, [2]string{cli.AllFaults, "every fault except " + strings.Join(excluded, ", ")})
@@ -226,7 +225,7 @@ func printFault(t *terminal.Terminal, f testbed.FaultInfo, where []testbed.Envir
 			t.Printf("  %s %s\n", t.Paint(terminal.Dim, fmt.Sprintf("%-7s", name)), t.Hanging(text, 10))
 		}
 	}
-	name := faultname.Printed(f.Name)
+	name := f.Name
 	if f.Default != "" {
 		name += "=" + f.Default
 	}

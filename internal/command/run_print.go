@@ -14,7 +14,6 @@ import (
 	"coup/internal/format"
 	"coup/internal/run/runner"
 	"coup/nemesis"
-	"coup/nemesis/faultname"
 	"coup/systems/file"
 	"coup/systems/raftnode"
 )
@@ -67,7 +66,7 @@ func (f *runFlags) limits(t *terminal.Terminal) {
 func skippedInBrief(left []nemesis.LeftOut) string {
 	var names []string
 	for _, l := range left {
-		names = append(names, l.Fault.Label())
+		names = append(names, l.Fault.Name)
 	}
 	return "skipped: " + inBrief(names) + " (the report has the reasons)"
 }
@@ -80,29 +79,20 @@ func inBrief(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// printedFaults returns the items of Options.Faults, which may have a value and a weight, with their printed names.
-func printedFaults(items []string) (printed []string) {
-	for _, item := range items {
-		end := strings.IndexAny(item+"=", "=:")
-		printed = append(printed, faultname.Printed(item[:end])+item[end:])
-	}
-	return printed
-}
-
 // printPlan prints the fault schedule. For a recipe it omits the times, which only determine the order of the steps.
 func printPlan(t *terminal.Terminal, plan []nemesis.Planned, o runner.Options, faults []nemesis.Fault) {
 	t.Printf("\n")
 	for _, p := range plan {
 		if o.Recipe != "" {
-			t.Printf("  %3d. %s\n", p.ID, faultname.Printed(p.Fault))
+			t.Printf("  %3d. %s\n", p.ID, p.Fault)
 			continue
 		}
-		t.Printf("  %7.1fs to %6.1fs  %s\n", p.At.Seconds(), p.HealAt.Seconds(), faultname.Printed(p.Fault))
+		t.Printf("  %7.1fs to %6.1fs  %s\n", p.At.Seconds(), p.HealAt.Seconds(), p.Fault)
 	}
 	if o.Adaptive && len(o.Required) > 0 {
 		required := o.Spec(faults).MustTest()
 		t.Wrapf("The schedule adapts to the cluster, so its times are not known in advance. It starts with %s, which "+
-			"must be tested, and injects the other faults as time allows.", strings.Join(faultname.AllPrinted(required), ", "))
+			"must be tested, and injects the other faults as time allows.", strings.Join(required, ", "))
 	}
 	if o.Overtime > 0 && len(plan) > 0 {
 		t.Wrapf("The run then continues for up to %s, until every fault has been tested.", format.Short(o.Overtime))
@@ -113,9 +103,9 @@ func printPlan(t *terminal.Terminal, plan []nemesis.Planned, o runner.Options, f
 // printHeader prints the settings of a run, starting with the seed. Only a dry run lists many faults by name.
 func printHeader(t *terminal.Terminal, cmd *cobra.Command, o runner.Options, why string) {
 	faults, duration := "no faults", o.Duration.Round(100*time.Millisecond).String()
-	names := inBrief(printedFaults(o.Faults))
+	names := inBrief(o.Faults)
 	if dryRun, _ := cmd.Flags().GetBool("dry-run"); dryRun {
-		names = strings.Join(printedFaults(o.Faults), ", ")
+		names = strings.Join(o.Faults, ", ")
 	} else if len(o.Faults) > mostNames && cmd.Flags().Lookup("dry-run") != nil {
 		names += " (--dry-run lists them)"
 	}
@@ -174,11 +164,11 @@ func explain(left []nemesis.LeftOut) (lines []string) {
 	var reasons []string
 	for _, l := range left {
 		// A fault's error message starts with its name.
-		reason := strings.TrimPrefix(l.Reason.Error(), l.Fault.Label()+" ")
+		reason := strings.TrimPrefix(l.Reason.Error(), l.Fault.Name+" ")
 		if names[reason] == nil {
 			reasons = append(reasons, reason)
 		}
-		names[reason] = append(names[reason], l.Fault.Label())
+		names[reason] = append(names[reason], l.Fault.Name)
 	}
 	for _, reason := range reasons {
 		lines = append(lines, fmt.Sprintf("skipped: %s (%s)", strings.Join(names[reason], ", "), reason))

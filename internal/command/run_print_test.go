@@ -10,7 +10,6 @@ import (
 	"coup/internal/command/scaffold"
 	"coup/internal/command/terminal"
 	"coup/nemesis"
-	"coup/nemesis/faultname"
 	"coup/systems/file"
 	"coup/systems/raftnode"
 )
@@ -63,10 +62,4 @@ func TestAProgramWithItsOwnSystemIgnoresTheLocalFile(t *testing.T) {
 	a := testApp()
 	a.Own = raftnode.System{}
 	require.Zero(t, a.execute([]string{"run", "--env", "sim", "--dry-run"}))
-}
-
-func TestThePlanPrintsStandardFaultNames(t *testing.T) {
-	printed := printedFaults([]string{"island:2", "loss=10%", "rehang"})
-	require.Equal(t, []string{faultname.Printed("island") + ":2", "loss=10%", faultname.Printed("rehang")}, printed)
-	require.NotContains(t, printed, "rehang")
 }

@@ -11,7 +11,6 @@ import (
 	"coup/internal/judge/proof"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
-	"coup/nemesis/faultname"
 )
 
 // JoinFaults pairs each fault's install and heal events, and returns the faults in the order in which they started. If
@@ -57,9 +56,6 @@ func JoinFaults(events []nemesis.Event) (faults []record.Fault, err error) {
 // Installed returns the fault as known from its install event alone, whatever the event's result.
 func Installed(e nemesis.Event) record.Fault {
 	fault := nemesis.Recorded(e)
-	if fault.Custom() {
-		faultname.Keep(fault.Name)
-	}
 	f := record.Fault{
 		ID: e.ID, Name: e.Fault, Class: fault.Class, Targets: e.Targets, Attempt: record.Attempt(e.Result),
 		Healing: record.Unhealed, Reason: e.Reason, Breach: e.Breach, Begun: e.Start, From: e.End, To: record.Never,

@@ -8,7 +8,6 @@ import (
 	"coup/checker/record"
 	"coup/internal/format"
 	"coup/nemesis"
-	"coup/nemesis/faultname"
 )
 
 // membershipDoubts reports the acknowledged changes that were dropped, and the first learners that never caught up. A
@@ -21,7 +20,7 @@ func membershipDoubts(e record.Evidence, events []nemesis.Event) (reasons []reco
 	var dropped []string
 	lagged := false
 	for _, event := range events {
-		name := faultname.Printed(event.Fault)
+		name := event.Fault
 		for _, change := range event.DroppedChanges {
 			dropped = append(dropped, fmt.Sprintf("During %s, %s", name, change))
 		}

@@ -12,7 +12,6 @@ import (
 	"coup/internal/judge/actions"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
-	"coup/nemesis/faultname"
 )
 
 // recordedScope returns what run.json and faults.jsonl contribute to the scope of a run's verdict.
@@ -30,12 +29,12 @@ func recordedScope(info rundir.Info, events []nemesis.Event) record.Scope {
 		}
 		// A fault that succeeded has a reason only if one of its steps went wrong.
 		if e.Reason != "" && (e.Result == nemesis.ResultInstalled || e.Result == nemesis.ResultHealed) {
-			s.Note(fmt.Sprintf("%s had a problem (reported at %s): %s.", faultname.Printed(e.Fault), inSeconds(e.End),
+			s.Note(fmt.Sprintf("%s had a problem (reported at %s): %s.", e.Fault, inSeconds(e.End),
 				strings.TrimSuffix(e.Reason, ".")))
 		}
 	}
 	if faults := reachedOnlyClients(events); len(faults) > 0 && len(info.Check.Members) > 1 {
-		s.Note(strings.Join(faultname.AllPrinted(faults), ", ") +
+		s.Note(strings.Join(faults, ", ") +
 			" reached only the connections of clients, and no link between nodes.")
 	}
 	return s
@@ -49,7 +48,7 @@ func noteParts(s *record.Scope, all []actions.Action) {
 	}
 	var parts []string
 	s.Skipped = slices.DeleteFunc(s.Skipped, func(f record.SkippedFault) bool {
-		name := faultname.Printed(f.Fault)
+		name := f.Fault
 		isPart := func(a actions.Action) bool { return a.Within != "" && a.Proven && !a.Request && a.Name == name }
 		if f.Attempted || !slices.ContainsFunc(all, isPart) {
 			return false

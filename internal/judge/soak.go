@@ -11,7 +11,6 @@ import (
 	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/internal/judge/exits"
-	"coup/nemesis/faultname"
 )
 
 // A Soak judges the windows of a soak together. Only coverage adds up: every [Adverse] reason of a window is a reason
@@ -155,7 +154,7 @@ func (s *Soak) Conclude(o checker.Options) (reasons []record.Reason) {
 		if f.stoppedWorking() {
 			reasons = append(reasons, record.Reason{Verdict: record.Inconclusive, Checker: checker.NameCoverage,
 				Doubt: doubt.NoLongerInjected, Text: fmt.Sprintf("%s had worked before, but its last %d attempts were "+
-					"skipped. The last one, at %s.", faultname.Printed(f.plan.Fault), f.skipped, f.why)})
+					"skipped. The last one, at %s.", f.plan.Fault, f.skipped, f.why)})
 		}
 	}
 	return reasons

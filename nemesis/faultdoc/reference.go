@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"coup/nemesis"
-	"coup/nemesis/faultname"
 )
 
 // needsDisk is what [nemesis.Fault.WorksWith] returns for a fault that needs coup's file system. The reference marks
@@ -32,7 +31,7 @@ func Reference(others bool) string {
 			if headingOf(f) != heading {
 				continue
 			}
-			text := fmt.Sprintf("%s: %s.", withOlderNames(f.Name), f.Summary)
+			text := fmt.Sprintf("`%s`: %s.", f.Name, f.Summary)
 			if !f.KeepsQuorum && !inGroup(f, "aimed") {
 				text += " †"
 			}
@@ -71,7 +70,7 @@ func headingOf(f nemesis.Fault) string {
 	if len(f.Groups) == 0 {
 		return "Selected only by name"
 	}
-	heading := "Group " + withOlderNames(f.Groups[len(f.Groups)-1])
+	heading := "Group `" + f.Groups[len(f.Groups)-1] + "`"
 	if larger := f.Groups[:len(f.Groups)-1]; len(larger) > 0 {
 		heading += ", part of `" + strings.Join(larger, "`, `") + "`"
 	}
@@ -112,12 +111,3 @@ func bullet(b *strings.Builder, text string) {
 }
 
 func inGroup(f nemesis.Fault, group string) bool { return slices.Contains(nemesis.GroupsOf(f), group) }
-
-// withOlderNames formats a stored name as in "`isolated-removal` (formerly `island`)".
-func withOlderNames(stored string) string {
-	text := "`" + faultname.Printed(stored) + "`"
-	if older := faultname.Older(stored); len(older) > 0 {
-		text += " (formerly `" + strings.Join(older, "` or `") + "`)"
-	}
-	return text
-}

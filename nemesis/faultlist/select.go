@@ -17,7 +17,6 @@ import (
 	"strings"
 
 	"coup/internal/plaintext"
-	"coup/nemesis/faultname"
 )
 
 // An Entry is a fault that a list can select.
@@ -33,7 +32,7 @@ type Entry struct {
 type Catalog struct {
 	Entries  []Entry
 	Groups   []string // the built-in groups
-	Custom   []string // the names of a system's custom faults, which take precedence over groups and synonyms
+	Custom   []string // the names of a system's custom faults, which take precedence over groups
 	Adaptive string   // the group from which an exclusion removes every fault with that effect
 	// Variant returns the entry for a name of the form fault@event. found is false for any other name.
 	Variant func(name string) (e Entry, found bool, err error)
@@ -79,7 +78,6 @@ func (c Catalog) Select(list string) (Result, error) {
 			if group := strings.TrimPrefix(i.name, BuiltinPrefix); slices.Contains(c.Groups, group) {
 				i.name = group
 			}
-			i.name = faultname.Stored(i.name)
 		}
 		none, some = none || i.name == "none", some || i.name != "none"
 		switch {

@@ -157,7 +157,7 @@ func TestDraw(t *testing.T) {
 	for _, f := range nemesis.All() {
 		require.Equal(t, f.Check(sim.DryRun(7)) == nil, faults[f.Name], f.Name)
 	}
-	for _, name := range []string{"administrators", "kill-leader@fsync"} {
+	for _, name := range []string{"joint-reconfig", "kill-leader@fsync"} {
 		held, err := nemesis.Parse(name)
 		require.NoError(t, err)
 		require.ErrorContains(t, held[0].Check(sim.DryRun(7)), "needs nodes with failpoints")

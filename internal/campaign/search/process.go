@@ -85,7 +85,7 @@ func (p Processes) Run(ctx, killCtx context.Context, s runner.Setup, m Member) (
 		Known: s.Known, EarlierPasses: s.EarlierPasses, Images: s.Images, CPUs: p.CPUs, Member: m}
 	for _, l := range s.Skipped {
 		a.Skipped = append(a.Skipped, record.SkippedFault{Fault: l.Fault.Name,
-			Reason: strings.TrimPrefix(l.Reason.Error(), l.Fault.Label()+" ")})
+			Reason: strings.TrimPrefix(l.Reason.Error(), l.Fault.Name+" ")})
 	}
 	if err := rundir.WriteState(filepath.Join(dir, fileAssignment), a); err != nil {
 		return runner.Conclusion{}, err

@@ -17,7 +17,6 @@ import (
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
-	"coup/nemesis/faultname"
 )
 
 // This file stores a search with one planned cluster as an ordinary run, so that replays and scripts need not know
@@ -93,7 +92,7 @@ func (r Result) addedScope(run clusters.Run) *record.Scope {
 			format.Of(len(passed), "more cluster"), strings.Join(passed, ", ")))
 		if only := nemesis.Without(added.Injected, first.Injected...); len(only) > 0 {
 			record.AddNotes(added, record.NoteSchedule,
-				"The first cluster did not get "+strings.Join(faultname.AllPrinted(only), ", ")+".")
+				"The first cluster did not get "+strings.Join(only, ", ")+".")
 		}
 	}
 	added.Note(append(notes, limits...)...)

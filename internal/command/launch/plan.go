@@ -52,7 +52,7 @@ func (r *Run) SpellFaults(selection, environment string) string {
 		never := l.Fault.Minimum > r.Options.Nodes || environment == testbed.Simulator ||
 			l.Fault.Systems != "" && !r.System.Traits().AdminAPI()
 		if !never || r.didNotFit(l) {
-			without += ",-" + l.Fault.Label()
+			without += ",-" + l.Fault.Name
 		}
 	}
 	if _, err := nemesis.Choose(without, systems.Faults(r.System)...); err != nil || len(without) > len(all) {
@@ -70,7 +70,7 @@ func (r *Run) didNotFit(l nemesis.LeftOut) bool {
 func Spell(faults []nemesis.Fault, troubles []string) string {
 	words := slices.Clone(troubles)
 	for _, f := range faults {
-		words = append(words, f.Label()+strings.TrimPrefix(nemesis.Spell(f), f.Name))
+		words = append(words, f.Name+strings.TrimPrefix(nemesis.Spell(f), f.Name))
 	}
 	if len(words) == 0 {
 		return "none"

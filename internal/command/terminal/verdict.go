@@ -17,7 +17,6 @@ import (
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
-	"coup/nemesis/faultname"
 )
 
 // Proven prints the verdict of a run whose cluster has yet to be removed.
@@ -122,7 +121,7 @@ func (t *Terminal) unfinished(dir string, r checker.Report) {
 func missed(faults []checker.FaultCount) (names []string) {
 	for _, f := range faults {
 		if f.Planned > 0 && f.Installed == 0 {
-			names = append(names, faultname.Printed(f.Fault))
+			names = append(names, f.Fault)
 		}
 	}
 	return names
@@ -378,7 +377,7 @@ func order(r record.Reason) int {
 func (t *Terminal) jointChanges(rows []progress.CoverageRow) {
 	for _, row := range rows {
 		if row.Joint != nil {
-			t.Printf("%s\n", t.Paragraph(fmt.Sprintf("%s: %s", faultname.Printed(row.Fault), row.Joint)))
+			t.Printf("%s\n", t.Paragraph(fmt.Sprintf("%s: %s", row.Fault, row.Joint)))
 		}
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"coup/cluster"
 	"coup/history/membership"
 	"coup/nemesis"
-	"coup/nemesis/faultname"
 )
 
 // An Action is one thing that coup did.
@@ -64,7 +63,7 @@ func Of(e record.Evidence) (all []Action) {
 		parts := slices.Concat(requests(f), leaderFailures(f, e.Observations), maintenance(f))
 		for _, part := range slices.Concat(parts, quorumTest(f, e.Observations)) {
 			part.FaultID = f.ID
-			part.Within = faultname.Printed(f.Name)
+			part.Within = f.Name
 			all = append(all, part)
 		}
 		if len(parts) == 0 || f.Membership == nil && !f.Routine {
@@ -76,7 +75,7 @@ func Of(e record.Evidence) (all []Action) {
 }
 
 func whole(f record.Fault) Action {
-	a := Action{Name: faultname.Printed(cmp.Or(f.Action, f.Name)), FaultID: f.ID, Nodes: f.Targets, Begun: f.Begun,
+	a := Action{Name: cmp.Or(f.Action, f.Name), FaultID: f.ID, Nodes: f.Targets, Begun: f.Begun,
 		From: f.From, To: f.To, Cleared: f.Cleared, Proven: f.Attempt == record.Installed, Killed: f.Killed,
 		Paused: nemesis.Without(f.Halted, f.Killed...), Links: f.Cut, Severs: f.Severs, Caught: f.Caught,
 		LinksAtTimes: f.CutAtTimes}
@@ -84,7 +83,7 @@ func whole(f record.Fault) Action {
 		a.Nodes = hubs(f.Cut)
 	}
 	if f.Action != "" {
-		a.Within = faultname.Printed(f.Name)
+		a.Within = f.Name
 	}
 	if f.Action != "" && len(f.Caught) > 0 { // the round's target need not be among the receivers
 		a.Nodes = receivers(f.Caught)

@@ -9,7 +9,6 @@ import (
 	"coup/checker/record"
 	"coup/internal/faultspec"
 	"coup/nemesis"
-	"coup/nemesis/faultname"
 )
 
 // An Injection holds the recorded events of an action, for readers that need more evidence than an [Action] has.
@@ -64,7 +63,7 @@ func pair(events []nemesis.Event) (all []Injection) {
 		case e.Phase == nemesis.Install:
 			fault := nemesis.Recorded(e)
 			index[e.ID] = len(all)
-			all = append(all, Injection{Name: faultname.Printed(e.Fault), Class: fault.Class,
+			all = append(all, Injection{Name: e.Fault, Class: fault.Class,
 				Operation: fault.Maintenance(), Install: e, Opaque: e.Combination != nil})
 		case known:
 			all[i].Heal = e
@@ -81,7 +80,7 @@ func InRound(a nemesis.RoundAction) Injection {
 		in.Name = a.Operation
 		in.Install.Fault = nemesis.UnderLoad.Of(a.Operation)
 	case !nemesis.Recorded(e).Combines():
-		in.Name = faultname.Printed(e.Fault)
+		in.Name = e.Fault
 	case e.Connections != nil || e.Effect.Network != faultspec.NetworkIntact:
 		in.Name = "hold-messages"
 	case len(e.Targets) == 0:

@@ -17,7 +17,6 @@ import (
 	"coup/checker/txn"
 	"coup/internal/judge/failure"
 	"coup/nemesis"
-	"coup/nemesis/faultname"
 )
 
 // Rule explains a name that a report uses.
@@ -146,9 +145,8 @@ func findExactly(name string) (Rule, bool) {
 // FindFault explains the built-in fault with the given name. That may also be the name of a rule, as "loss" is.
 func FindFault(name string) (Rule, bool) {
 	for _, f := range nemesis.Every() {
-		if f.Name == faultname.Stored(name) {
-			printed := faultname.Printed(f.Name)
-			return Rule{Name: printed, Kind: Fault, Meaning: sentence(f.Summary), Look: "`coup faults " + printed + "`."}, true
+		if f.Name == name {
+			return Rule{Name: name, Kind: Fault, Meaning: sentence(f.Summary), Look: "`coup faults " + name + "`."}, true
 		}
 	}
 	return Rule{}, false

@@ -11,7 +11,6 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge"
 	"coup/nemesis"
-	"coup/nemesis/faultname"
 )
 
 // mostNames is the length up to which a list of faults has their names.
@@ -49,11 +48,11 @@ func faults(r checker.Report) string {
 
 // injected counts the injections, and names or counts their types.
 func injected(s *record.Scope) string {
-	types := strings.Join(faultname.AllPrinted(s.Injected), ", ")
+	types := strings.Join(s.Injected, ", ")
 	if len(s.Injected) > mostNames {
 		types = format.Of(len(s.Injected), "fault type")
 	}
-	attempted := faultname.AllPrinted(judge.AttemptedFaults(s))
+	attempted := judge.AttemptedFaults(s)
 	switch {
 	case len(s.Injected) > 0 && s.Injections > 0:
 		return format.Of(s.Injections, "injection") + " of " + types
@@ -109,7 +108,7 @@ func failoverOfOldVerdict(recovery []stats.Recovery) string {
 	for _, took := range recovery {
 		if EndsLeader(took.Fault) && took.Median > 0 {
 			parts = append(parts, fmt.Sprintf("median %s, longest %s after %s", format.Latency(took.Median),
-				format.Latency(took.Longest), faultname.Printed(took.Fault)))
+				format.Latency(took.Longest), took.Fault))
 		}
 	}
 	return strings.Join(parts, "; ")

@@ -11,7 +11,6 @@ import (
 	"coup/history"
 	"coup/internal/judge"
 	"coup/nemesis"
-	"coup/nemesis/faultname"
 )
 
 // notTested lists the gaps of a test, the widest first.
@@ -38,7 +37,7 @@ func (t Test) notTested() string {
 	var skipped []string
 	for _, f := range s.Skipped {
 		if t.Failure == nil || !f.Attempted {
-			skipped = append(skipped, faultname.Printed(f.Fault))
+			skipped = append(skipped, f.Fault)
 		}
 	}
 	if len(skipped) > mostNames {

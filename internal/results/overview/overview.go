@@ -18,7 +18,6 @@ import (
 	"coup/internal/results/answers"
 	"coup/internal/results/failurerecord"
 	"coup/internal/results/rundir"
-	"coup/nemesis/faultname"
 )
 
 // An Overview describes a record at one time.
@@ -263,7 +262,7 @@ func (c Coverage) Line() string {
 func (c Coverage) ByReason() map[string]string {
 	names := map[string]string{}
 	for _, f := range c.Untested {
-		names[f.Reason] = strings.TrimPrefix(names[f.Reason]+", "+faultname.Printed(f.Fault), ", ")
+		names[f.Reason] = strings.TrimPrefix(names[f.Reason]+", "+f.Fault, ", ")
 	}
 	return names
 }

@@ -13,7 +13,6 @@ import (
 	"coup/history"
 	"coup/internal/plaintext"
 	"coup/internal/results/rundir"
-	"coup/nemesis/faultname"
 )
 
 // A Course summarizes consecutive runs, such as the windows of a soak, on one time axis. It divides time into stretches
@@ -87,7 +86,7 @@ func (c *Course) Add(run record.Evidence, at time.Duration) {
 	end := run.Timeline.End
 	for _, f := range run.Faults {
 		if f.Attempt == record.Installed {
-			c.hold(faultname.Printed(f.Name), at+f.From, at+min(f.To, end), active)
+			c.hold(f.Name, at+f.From, at+min(f.To, end), active)
 		}
 	}
 	for _, node := range record.LeaderSpans(run.Observations) {

@@ -14,7 +14,6 @@ import (
 	"coup/internal/judge/actions"
 	"coup/internal/judge/failure"
 	"coup/internal/results/rundir"
-	"coup/nemesis/faultname"
 )
 
 // EventLines returns log lines for the actions and exits between two times, and for the operations if that is set.
@@ -84,7 +83,7 @@ func actionTable(evidence record.Evidence) [][]string {
 	all := actions.Of(evidence)
 	for _, f := range evidence.Faults {
 		if f.Attempt == record.Skipped {
-			all = append(all, actions.Action{Name: faultname.Printed(f.Name), Begun: f.Begun, Detail: "skipped: " + f.Reason})
+			all = append(all, actions.Action{Name: f.Name, Begun: f.Begun, Detail: "skipped: " + f.Reason})
 		}
 	}
 	if len(all) == 0 {

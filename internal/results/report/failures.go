@@ -15,7 +15,6 @@ import (
 	"coup/internal/judge/failure"
 	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
-	"coup/nemesis/faultname"
 )
 
 // A FailureLine is one labeled fact about a failure, for people.
@@ -190,7 +189,7 @@ func suspectedActions(f checker.Failure, done []actions.Action) (parts []actions
 		}
 	}
 	if len(parts) == 0 { // it is in another run
-		return []actions.Action{{Name: faultname.Printed(first.Fault), Nodes: first.Nodes, Begun: first.At}}
+		return []actions.Action{{Name: first.Fault, Nodes: first.Nodes, Begun: first.At}}
 	}
 	return parts[max(0, len(parts)-maxLeadUp/2):]
 }

@@ -21,7 +21,6 @@ import (
 	"coup/internal/judge/rules"
 	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
-	"coup/nemesis/faultname"
 )
 
 // The reports in a run's directory.
@@ -50,7 +49,7 @@ var reportText string
 
 var reportPage = template.Must(template.New("report").Funcs(template.FuncMap{
 	"count": format.Count, "seconds": format.Seconds, "time": format.Time, "upper": strings.ToUpper,
-	"of": format.Of, "printed": faultname.Printed, "join": strings.Join, "precise": precise, "prose": WithCode,
+	"of": format.Of, "join": strings.Join, "precise": precise, "prose": WithCode,
 	"warnings": record.Warnings, "viewerAssets": ViewerAssets, "link": link, "visible": format.Visible,
 	// An SVG embedded as an image cannot affect the page, whatever it contains.
 	"picture": func(svg string) template.URL {
@@ -131,7 +130,7 @@ func writeReport(w io.Writer, dir string, info rundir.Info, evidence record.Evid
 	}
 	for _, row := range report.Coverage.Rows {
 		if row.Joint != nil {
-			r.Joint = append(r.Joint, fmt.Sprintf("%s: %s", faultname.Printed(row.Fault), row.Joint))
+			r.Joint = append(r.Joint, fmt.Sprintf("%s: %s", row.Fault, row.Joint))
 		}
 	}
 	for _, name := range []string{rundir.FileInfo, rundir.FileHistory, rundir.FileFaults, rundir.FileObservations,

@@ -12,7 +12,6 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge"
 	"coup/nemesis"
-	"coup/nemesis/faultname"
 )
 
 // A ScopeLine is one statement about the scope of a verdict.
@@ -29,7 +28,7 @@ func ScopeLines(s *record.Scope, brief bool) (lines []ScopeLine) {
 			lines = append(lines, ScopeLine{label, strings.Join(items, ", ")})
 		}
 	}
-	injected := faultname.AllPrinted(s.Injected)
+	injected := s.Injected
 	for i, fault := range s.Injected {
 		if nodes := s.UnknownRoles[fault]; nodes != nil {
 			injected[i] = fmt.Sprintf("%s (hit %s; roles unknown)", fault, strings.Join(nodes, " "))
@@ -44,7 +43,7 @@ func ScopeLines(s *record.Scope, brief bool) (lines []ScopeLine) {
 	add("injected", injected...)
 	add("background", s.Background...)
 	if len(s.Injected)+len(s.Background) == 0 && len(s.UntestedClasses) > 0 {
-		if attempted := faultname.AllPrinted(judge.AttemptedFaults(s)); len(attempted) > 0 {
+		if attempted := judge.AttemptedFaults(s); len(attempted) > 0 {
 			add("injected", "only attempts that did not complete or were not proven: "+strings.Join(attempted, ", "))
 		} else {
 			add("injected", "no faults")
@@ -56,7 +55,7 @@ func ScopeLines(s *record.Scope, brief bool) (lines []ScopeLine) {
 		if byReason[f.Reason] == nil {
 			reasons = append(reasons, f.Reason)
 		}
-		name := faultname.Printed(f.Fault)
+		name := f.Fault
 		skipped, byReason[f.Reason] = append(skipped, name), append(byReason[f.Reason], name)
 	}
 	if brief {

@@ -13,7 +13,6 @@ import (
 	"coup/internal/judge/actions"
 	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
-	"coup/nemesis/faultname"
 )
 
 // writeSummary writes the Markdown summary of a run or soak for a CI job's page. parts is the table of a soak's
@@ -116,7 +115,7 @@ func (m *markdown) statistics(info rundir.Info, evidence record.Evidence, r chec
 	m.table("Operations during faults", Faults(r))
 	for _, row := range r.Coverage.Rows {
 		if row.Joint != nil {
-			m.paragraph(InMarkdown(fmt.Sprintf("%s: %s", faultname.Printed(row.Fault), row.Joint)))
+			m.paragraph(InMarkdown(fmt.Sprintf("%s: %s", row.Fault, row.Joint)))
 		}
 	}
 	m.table("Recovery times", Recovery(r.Recovery))

@@ -14,7 +14,6 @@ import (
 	"coup/checker/stats"
 	"coup/history"
 	"coup/internal/format"
-	"coup/nemesis/faultname"
 )
 
 // Operations returns the table of outcomes and latencies by operation type. As in all these tables, the first row is
@@ -55,7 +54,7 @@ func Faults(r checker.Report) [][]string {
 			continue // an optional fault of an adaptive run, which the scope lists as skipped
 		}
 		cells := Covered(row, fmt.Sprintf("%d/%d", c.Installed, attempts(c)), kinds...)
-		cells[0] = cmp.Or(c.Title, faultname.Printed(row.Fault))
+		cells[0] = cmp.Or(c.Title, row.Fault)
 		if took, known := recovery[row.Fault]; known {
 			cells = append(cells, seenAfter(took))
 		} else if len(recovery) > 0 {
@@ -91,7 +90,7 @@ func CoveredHeading(kinds ...history.F) []string {
 
 // Covered returns the table row of the operations that succeeded under a fault.
 func Covered(row progress.CoverageRow, installed string, kinds ...history.F) []string {
-	cells := []string{faultname.Printed(row.Fault), installed, format.Seconds(row.InForce)}
+	cells := []string{row.Fault, installed, format.Seconds(row.InForce)}
 	for _, f := range kinds {
 		c := row.Of(f)
 		cells = append(cells, format.Count(c.OK)+"/"+format.Count(c.Invoked))
@@ -120,7 +119,7 @@ func Failures(s stats.Stats) [][]string {
 	faults := slices.SortedFunc(maps.Keys(hit),
 		func(a, b string) int { return cmp.Or(cmp.Compare(hit[b], hit[a]), cmp.Compare(a, b)) })
 	faults = faults[:min(len(faults), mostBlamed)]
-	rows := [][]string{append([]string{"error", "all", "no fault"}, faultname.AllPrinted(faults)...)}
+	rows := [][]string{append([]string{"error", "all", "no fault"}, faults...)}
 	others := 0
 	for i, f := range s.Failures {
 		if i >= mostFailures {
@@ -146,7 +145,7 @@ func Impact(impacts []stats.Impact) [][]string {
 	}
 	rows := [][]string{{"fault", "targets", "at", "recovery", "after healing", "p99"}}
 	for _, i := range impacts {
-		rows = append(rows, []string{faultname.Printed(i.Fault), strings.Join(i.Targets, " "), format.Seconds(i.At),
+		rows = append(rows, []string{i.Fault, strings.Join(i.Targets, " "), format.Seconds(i.At),
 			seenAfter(i.Recovery), seenAfter(i.Healed), format.Latency(i.P99)})
 	}
 	return rows
@@ -159,7 +158,7 @@ func Recovery(kinds []stats.Recovery) [][]string {
 	}
 	rows := [][]string{{"fault", "times", "recovery", "longest", "after healing", "p99"}}
 	for _, k := range kinds {
-		rows = append(rows, []string{faultname.Printed(k.Fault), format.Count(k.Count), seenAfter(k.Median),
+		rows = append(rows, []string{k.Fault, format.Count(k.Count), seenAfter(k.Median),
 			seenAfter(k.Longest), seenAfter(k.Healed), seenAfter(k.P99)})
 	}
 	return rows

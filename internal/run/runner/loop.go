@@ -16,7 +16,6 @@ import (
 	"coup/internal/run/health"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
-	"coup/nemesis/faultname"
 	"coup/nemesis/strategy"
 	"coup/workload"
 )
@@ -290,7 +289,7 @@ func (l *loop) fault(e nemesis.Event, class, excuse string) {
 		(class == nemesis.ClassMembership || e.Combination != nil && e.Combination.Unrestored) {
 		l.unhealed = true // only the system can undo it, so the checkers decide who is to blame
 	} else if e.Result == nemesis.ResultNotHealed && !l.exits.dead {
-		l.broke(excuse, "%s could not be healed: %s.", faultname.Printed(e.Fault), e.Reason)
+		l.broke(excuse, "%s could not be healed: %s.", e.Fault, e.Reason)
 	}
 }
 

@@ -337,10 +337,10 @@ func (o Options) Writable() error {
 // Excludes returns an error if the options make it impossible to inject a fault, and nil otherwise.
 func (o Options) Excludes(f nemesis.Fault) error {
 	if f.Scenario() == nemesis.WithIdleKill && o.ReliesOnLeases() {
-		return fmt.Errorf("%s stops the clients, so it cannot be combined with a workload that relies on leases", f.Label())
+		return fmt.Errorf("%s stops the clients, so it cannot be combined with a workload that relies on leases", f.Name)
 	}
 	if f.DiscardsUnsynced() && !o.LoseUnsynced {
-		return fmt.Errorf("%s discards unsynced writes, so it cannot be combined with --lose-unsynced=false", f.Label())
+		return fmt.Errorf("%s discards unsynced writes, so it cannot be combined with --lose-unsynced=false", f.Name)
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func plannedCombinations(spec schedule.Spec, traits cluster.Traits) *record.Comb
 func (s Setup) scope() record.Scope {
 	scope := record.Scope{Background: s.Options.Trouble, MinValueSize: s.Options.ValueSize}
 	for _, l := range s.Skipped {
-		reason := strings.TrimPrefix(l.Reason.Error(), l.Fault.Label()+" ")
+		reason := strings.TrimPrefix(l.Reason.Error(), l.Fault.Name+" ")
 		scope.Skipped = append(scope.Skipped, record.SkippedFault{Fault: l.Fault.Name, Reason: reason})
 	}
 	if !s.Options.LoseUnsynced && slices.ContainsFunc(s.Faults, nemesis.Fault.Kills) {

@@ -7,7 +7,6 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
-	"coup/nemesis/faultname"
 )
 
 // noteLapses adds to the heal event of a fault the periods in which a supervisor's restart of a node suspended it.
@@ -19,10 +18,10 @@ func (w *realtime) noteLapses(install nemesis.Event, heal *nemesis.Event) {
 	heal.Lapses = lapsesOf(install, *heal, w.start, supervised.Lapses(w.start.Add(install.End)))
 	if slices.ContainsFunc(heal.Lapses, func(l nemesis.Lapse) bool { return l.From < heal.Start }) {
 		heal.Notes = append(heal.Notes, fmt.Sprintf("A restart by Kubernetes interrupted %s, which counts as active "+
-			"only until then.", faultname.Printed(heal.Fault)))
+			"only until then.", heal.Fault))
 	} else if len(heal.Lapses) > 0 {
 		heal.Notes = append(heal.Notes, fmt.Sprintf("During %s, a new pod ran for a moment before its packet rules were "+
-			"in place. That time does not count as partitioned.", faultname.Printed(heal.Fault)))
+			"in place. That time does not count as partitioned.", heal.Fault))
 	}
 }
 

@@ -33,9 +33,9 @@ func definitionsOf(system systems.System) map[string]string {
 func (s Setup) untestedFaults() (findings []record.Reason) {
 	for _, l := range s.Skipped {
 		if l.Waiver != "" {
-			reason := strings.TrimPrefix(l.Reason.Error(), l.Fault.Label()+" ")
+			reason := strings.TrimPrefix(l.Reason.Error(), l.Fault.Name+" ")
 			findings = append(findings, record.Reason{Verdict: record.Inconclusive, Checker: NameRun, Waiver: l.Waiver,
-				Text: fmt.Sprintf("The required fault %s was not tested. It %s.", l.Fault.Label(), reason)})
+				Text: fmt.Sprintf("The required fault %s was not tested. It %s.", l.Fault.Name, reason)})
 		}
 	}
 	return findings

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"coup/nemesis"
-	"coup/nemesis/faultname"
 )
 
 // An essential is a kind of fault that every adaptive run tests before all others. The first essential, a leader kill,
@@ -116,7 +115,7 @@ func (all *duties) tested(fault string, held bool) {
 // gaps returns why a run that requires its essentials cannot pass.
 func (all duties) gaps() (gaps []string) {
 	for _, d := range all {
-		name := faultname.Printed(d.fault)
+		name := d.fault
 		gaps = append(gaps, fmt.Sprintf("A run of this length must test %s, but %s was not proven: %s. Use a longer "+
 			"--overtime, or leave it out with --faults default,-%s.", d.what, name, d.why, name))
 	}

@@ -13,7 +13,6 @@ import (
 	"coup/cluster"
 	"coup/internal/random"
 	"coup/nemesis"
-	"coup/nemesis/faultname"
 )
 
 // StandIns returns the source of the nodes that stand in for the leader in one entry of a schedule, if the system does
@@ -80,7 +79,7 @@ func (t *tour) gaps() (gaps []string) {
 		if left := t.unvisited[fault]; len(left) > 0 && len(left) < len(t.nodes) {
 			gaps = append(gaps, fmt.Sprintf("%s may never have hit the leader: the nodes do not report their roles, and it "+
 				"did not reach %s. Use a longer --duration or --overtime, or let the client report roles.",
-				faultname.Printed(fault), strings.Join(left, " ")))
+				fault, strings.Join(left, " ")))
 		}
 	}
 	return gaps

@@ -19,11 +19,11 @@ import (
 // minReconfigNodes is the minimum number of nodes: three that stay members, and two that are added and removed.
 const minReconfigNodes = 5
 
-// administrators makes several admin clients send conflicting membership changes concurrently, and injects leader
+// jointReconfig makes several admin clients send conflicting membership changes concurrently, and injects leader
 // failures during the resulting joint configurations. Two of the voters and one spare node are added and removed. At
 // least three voters are never touched, so that a majority of every configuration survives the loss of one node.
-var administrators = nemesis.Fault{
-	Name:    "administrators",
+var jointReconfig = nemesis.Fault{
+	Name:    "joint-reconfig",
 	Summary: "change the membership from several admin clients at once, and fail leaders during joint consensus",
 	Details: "Two or three admin clients send commands concurrently: one to the leader, and one, often the inverse, to " +
 		"another node. Two of the voters and one extra node are added and removed. At least three voters are never " +
@@ -53,7 +53,7 @@ var administrators = nemesis.Fault{
 	},
 }
 
-// reconfigurer is an active administrators fault.
+// reconfigurer is an active joint-reconfig fault.
 type reconfigurer struct {
 	*memberFault
 	rng     nemesis.Rand

@@ -11,9 +11,9 @@ import (
 // islandTime is the timeout of the command. It cannot succeed, because the leader reaches no other node.
 const islandTime = time.Second
 
-// island partitions the leader and asks it to remove all other members.
-var island = nemesis.Fault{
-	Name: "island", Summary: "partition the leader from all other nodes, and ask it to remove all of them",
+// isolatedRemoval partitions the leader and asks it to remove all other members.
+var isolatedRemoval = nemesis.Fault{
+	Name: "isolated-removal", Summary: "partition the leader from all other nodes, and ask it to remove all of them",
 	Details: "The leader has no majority for this change, and must not apply it. Otherwise, it would serve clients on " +
 		"its own, alongside the leader that the other nodes elect.",
 	Affects: nemesis.SomeTargets,

@@ -34,7 +34,7 @@ func TestMembersInDocker(t *testing.T) {
 	inDocker(t, "../../../cmd/raftnode", cluster.Options{Run: "members", Nodes: 3, Dir: t.TempDir(), LoseUnsynced: true},
 		func(c cluster.Cluster) {
 			for _, fault := range nemesis.Where(func(f nemesis.Fault) bool { return f.RealNodes && !f.OnRequest }) {
-				if slices.Contains([]string{"stop-leader", "swap", "replace", "rehang"}, fault.Name) {
+				if slices.Contains([]string{"stop-leader", "swap", "replace", "switch-upstream"}, fault.Name) {
 					t.Run(fault.Name, func(t *testing.T) { tryMembers(t, c, fault) })
 				}
 			}
@@ -93,7 +93,7 @@ func tryMembers(t *testing.T, c cluster.Cluster, fault nemesis.Fault) {
 	installed, out := fault.Install(t.Context(), c, asked{nodes, names}, rand.New(rand.NewPCG(7, 7)))
 	require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 	voters, _ := reported(t, c)
-	if fault.Name == "rehang" {
+	if fault.Name == "switch-upstream" {
 		require.Equal(t, before, voters)
 		nodes, _ := reach(t, c)
 		require.Eventually(t, func() bool { // it may have switched to the third node since
@@ -135,7 +135,7 @@ func TestAbsenceInNamespaces(t *testing.T) {
 			for _, fault := range nemesis.Where(func(f nemesis.Fault) bool {
 				return f.OnRequest && f.Class == nemesis.ClassOther
 			}) {
-				if fault.Name != "amnesia" && fault.Name != "strangers" {
+				if fault.Name != "amnesia" && fault.Name != "unknown-members" {
 					continue
 				}
 				before, leader := reported(t, c)
@@ -150,7 +150,7 @@ func TestAbsenceInNamespaces(t *testing.T) {
 					}
 					return found
 				}
-				if fault.Name == "strangers" {
+				if fault.Name == "unknown-members" {
 					require.Eventually(t, func() bool { return leading() != "" }, 20*time.Second, 20*time.Millisecond)
 				} else {
 					asked, err := nodes.Status(t.Context(), out.Targets[0])

@@ -344,7 +344,7 @@ func (e *memberCluster) requireAsBefore(t *testing.T, nodes int) {
 
 func families() []nemesis.Fault {
 	return nemesis.Where(func(f nemesis.Fault) bool {
-		return slices.Contains(f.Groups, "membership") && f.Name != "island" && f.Name != "rehang" &&
+		return slices.Contains(f.Groups, "membership") && f.Name != "isolated-removal" && f.Name != "switch-upstream" &&
 			f.Name != nemesis.ConcurrentReconfig // it is not specific to raftnode, and package nemesis tests it
 	})
 }
@@ -485,7 +485,7 @@ func (b bounded) Most() int { return b.most }
 
 // Catches a fault that starts more nodes than there is room for, and one that is refused although there is room.
 func TestNewNodesNeedRoom(t *testing.T) {
-	for _, name := range []string{"grow", "swap", "strangers"} {
+	for _, name := range []string{"grow", "swap", "unknown-members"} {
 		require.ErrorContains(t, named(name).Check(bounded{elect(t, 5), 5}), "machines for 5 nodes: name more with --hosts",
 			name)
 		require.NoError(t, named(name).Check(bounded{elect(t, 5), 7}), name)
@@ -562,7 +562,7 @@ func TestRecipes(t *testing.T) {
 			e := newEventCluster(t, recipe.Nodes)
 			for i, step := range recipe.Steps {
 				require.NoError(t, step.Check(e))
-				if step.Name == "island" {
+				if step.Name == "isolated-removal" {
 					e.executor = slices.Repeat([]string{""}, e.orders+1)
 					e.executor[e.orders] = "drops"
 				}
@@ -626,7 +626,7 @@ func TestIsland(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			e := elect(t, 5, executor)
-			in, out := island.Install(t.Context(), e, leaders{"n2"}, random(1))
+			in, out := isolatedRemoval.Install(t.Context(), e, leaders{"n2"}, random(1))
 			require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 			require.Equal(t, breach, out.Breach)
 			require.Equal(t, []string{"n2"}, out.Targets)
@@ -643,7 +643,7 @@ func TestIsland(t *testing.T) {
 
 // Catches a fault that hits a leader which was deposed while the members were checked.
 func TestTheLeaderIsWhoeverAQuorumFollows(t *testing.T) {
-	for _, fault := range []nemesis.Fault{named("remove-leader"), island} {
+	for _, fault := range []nemesis.Fault{named("remove-leader"), isolatedRemoval} {
 		synctest.Test(t, func(t *testing.T) {
 			e := elect(t, 5)
 			e.elected = "n3"
@@ -658,8 +658,8 @@ func TestTheLeaderIsWhoeverAQuorumFollows(t *testing.T) {
 // Catches a voter that is partitioned with other nodes than the fault specifies, a member whose disk is wiped, a voter
 // that learns of the change, and anything that is left behind.
 func TestAbsence(t *testing.T) {
-	for _, fault := range []nemesis.Fault{named("amnesia"), named("strangers")} {
-		strange := fault.Name == "strangers"
+	for _, fault := range []nemesis.Fault{named("amnesia"), named("unknown-members")} {
+		strange := fault.Name == "unknown-members"
 		for _, executor := range []string{"", "busy", "loses", "drops", "late"} {
 			for nodes := 5; nodes <= 7; nodes++ {
 				synctest.Test(t, func(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	"coup/raftnode/raft"
 )
 
-// outdateSnapshot makes the leader take a newer snapshot while it is slowly sending the previous one to a follower.
-var outdateSnapshot = nemesis.Fault{
-	Name:    "outdate-snapshot",
+// supersededSnapshot makes the leader take a newer snapshot while it is slowly sending the previous one to a follower.
+var supersededSnapshot = nemesis.Fault{
+	Name:    "superseded-snapshot",
 	Summary: "repeatedly take a newer snapshot while the leader is still sending the previous one to a follower",
 	Details: "The follower is partitioned until it needs a snapshot. Its messages are then delayed, up to a random " +
 		"limit between 50 and 300 ms, so that it receives the snapshot slowly. It must not mix the two snapshots (Raft " +
@@ -80,7 +80,7 @@ func claimFollower(ctx context.Context, c cluster.Cluster, view nemesis.View, rn
 	return "", err
 }
 
-// outdatedSnapshot is an active outdate-snapshot fault.
+// outdatedSnapshot is an active superseded-snapshot fault.
 type outdatedSnapshot struct {
 	*nemesis.Partition
 	away string

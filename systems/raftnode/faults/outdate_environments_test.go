@@ -27,7 +27,7 @@ func TestSnapshotsAreOutdatedInNamespaces(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		go writeOn(ctx, view)
-		faults, err := nemesis.Parse("outdate-snapshot")
+		faults, err := nemesis.Parse("superseded-snapshot")
 		require.NoError(t, err)
 		require.NoError(t, faults[0].Check(c))
 		installed, out := faults[0].Install(ctx, c, view, rand.New(rand.NewPCG(7, 7)))

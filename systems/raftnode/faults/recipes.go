@@ -18,9 +18,9 @@ func recipes() []nemesis.Recipe {
 		Steps: []nemesis.Fault{resize(1, 3), resize(3, 5), resize(5, 7), resize(7, 3)},
 		Hold:  3 * time.Second, Rest: 3 * time.Second, Graceful: true,
 	}, {
-		Name: "joint-reconfig", FormerName: "concurrent-reconfiguration", Nodes: 5,
+		Name: "joint-reconfig", Nodes: 5,
 		Summary: "run the fault `joint-reconfig` for ten minutes",
-		Steps:   slices.Repeat([]nemesis.Fault{administrators}, 6),
+		Steps:   slices.Repeat([]nemesis.Fault{jointReconfig}, 6),
 		Hold:    90 * time.Second, Rest: 5 * time.Second,
 	}, {
 		Name: "leader-falls-in-joint", Nodes: 5,
@@ -46,7 +46,7 @@ func recipes() []nemesis.Recipe {
 		Name: "deposed-administrator", Nodes: 5,
 		Summary: "ask a partitioned leader to remove all other nodes; partition or pause a leader during joint consensus",
 		Steps: slices.Repeat([]nemesis.Fault{
-			island, across([]nemesis.Fault{nemesis.IsolateLeader}, jointEntered)[0],
+			isolatedRemoval, across([]nemesis.Fault{nemesis.IsolateLeader}, jointEntered)[0],
 			across([]nemesis.Fault{nemesis.PauseLeader}, jointAcknowledged)[0],
 		}, 3),
 		Hold: 4 * time.Second, Rest: 3 * time.Second,

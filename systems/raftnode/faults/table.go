@@ -19,7 +19,7 @@ func init() { nemesis.Know(Product) }
 // own returns raftnode's faults, in the order in which they are shown to users.
 func own() []nemesis.Fault {
 	all := []nemesis.Fault{
-		demote, island, rehang,
+		demote, isolatedRemoval, switchUpstream,
 
 		repeating(anyNode, takeSnapshot, nemesis.Fault{
 			Name: "snapshot", Minimum: 1, Summary: "make one node after another take a snapshot",
@@ -72,7 +72,7 @@ func own() []nemesis.Fault {
 			Details: "The fraction is chosen at random between 2% and 15%.",
 		}),
 
-		administrators, outdateSnapshot,
+		jointReconfig, supersededSnapshot,
 		absence(false, nemesis.Fault{
 			Name: "amnesia", Affects: nemesis.SomeTargets,
 			Summary: "partition a voter, wipe other nodes' disks, and connect it only to them; they must not win an election",
@@ -81,7 +81,7 @@ func own() []nemesis.Fault {
 				"other nodes.",
 		}),
 		absence(true, nemesis.Fault{
-			Name:    "strangers",
+			Name:    "unknown-members",
 			Summary: "partition a voter, replace others with new nodes, and connect it only to them; they must elect a leader",
 			Details: "Together they form a majority, but the voter has never heard of the new nodes. It must grant its vote " +
 				"regardless of whether the candidate is in its configuration (Raft thesis, section 4.2.3).",

@@ -24,8 +24,8 @@ func TestEventsInNamespaces(t *testing.T) {
 			} {
 				t.Run(name, func(t *testing.T) { tryEvent(t, c, name) })
 			}
-			t.Run("administrators", func(t *testing.T) { tryAdministrators(t, c) })
-		}, "kill-leader@joint-acknowledged", "administrators")
+			t.Run("joint-reconfig", func(t *testing.T) { tryAdministrators(t, c) })
+		}, "kill-leader@joint-acknowledged", "joint-reconfig")
 }
 
 // Like TestEventsInNamespaces, but in containers.
@@ -93,7 +93,7 @@ func tryEvent(t *testing.T, c cluster.Cluster, name string) {
 
 func tryAdministrators(t *testing.T, c cluster.Cluster) {
 	before, leader := reported(t, c)
-	faults, err := nemesis.Parse("administrators")
+	faults, err := nemesis.Parse("joint-reconfig")
 	require.NoError(t, err)
 	installed, out := faults[0].Install(t.Context(), c, leads(leader), rand.New(rand.NewPCG(7, 7)))
 	require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)

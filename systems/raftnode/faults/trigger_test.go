@@ -419,7 +419,7 @@ func TestAdminCommandsConflict(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := newEventCluster(t, 5)
-				fault := parsed(t, "administrators")
+				fault := parsed(t, "joint-reconfig")
 				require.NoError(t, fault.Check(h))
 				in, out := fault.Install(t.Context(), h, leaders{"n1"}, random(seed))
 				require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
@@ -478,7 +478,7 @@ func TestWrongMembershipResponsesAreDetected(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := newEventCluster(t, 5)
-				in, out := administrators.Install(t.Context(), h, leaders{"n1"}, random(1))
+				in, out := jointReconfig.Install(t.Context(), h, leaders{"n1"}, random(1))
 				require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 				c.plant(h)
 				act(t, in, 40) // enough for each leader fault to occur, even if some turns are refused

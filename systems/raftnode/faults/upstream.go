@@ -13,10 +13,10 @@ import (
 	"coup/raftnode/raft/confchange"
 )
 
-// rehang, also named switch-upstream, adds a read-only peer and repeatedly kills its upstream node or cuts the links
+// switchUpstream adds a read-only peer and repeatedly kills its upstream node or cuts the links
 // between the two. The peer must switch to another upstream and keep replicating.
-var rehang = nemesis.Fault{
-	Name:    "rehang",
+var switchUpstream = nemesis.Fault{
+	Name:    "switch-upstream",
 	Summary: "add a read-only peer, and repeatedly kill its upstream or partition the two; it must switch upstreams",
 	Details: "The peer serves only stale reads, which no workload requests. It redirects clients to the leader.",
 	Affects: nemesis.ReadOnlyTargets,
@@ -47,7 +47,7 @@ var rehang = nemesis.Fault{
 	},
 }
 
-// upstreamFault is an active rehang fault.
+// upstreamFault is an active switch-upstream fault.
 type upstreamFault struct {
 	*memberFault
 	scene *nemesis.Scene

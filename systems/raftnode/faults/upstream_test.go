@@ -19,8 +19,8 @@ func TestReadOnlyPeerSwitchesUpstream(t *testing.T) {
 			t.Run(fmt.Sprintf("%q/%d", executor, seed), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					e := elect(t, 3, executor...)
-					require.NoError(t, rehang.Check(e))
-					in, out := rehang.Install(t.Context(), e, leaders{"n1"}, random(seed))
+					require.NoError(t, switchUpstream.Check(e))
+					in, out := switchUpstream.Install(t.Context(), e, leaders{"n1"}, random(seed))
 					require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 					require.Equal(t, []string{"n4"}, out.Targets)
 					require.Equal(t, "n4", string(out.Members.ReadOnly[0]))
@@ -74,7 +74,7 @@ func TestSwitchingUpstreamsKeepsAQuorumWhileLeadersExit(t *testing.T) {
 		seed := drawing(t, true)
 		e := elect(t, 3, "")
 		view := &exitedLeaders{leaders: leaders{"n1"}}
-		in, out := rehang.Install(t.Context(), e, view, random(seed))
+		in, out := switchUpstream.Install(t.Context(), e, view, random(seed))
 		require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 		require.NoError(t, e.Kill(t.Context(), "n3"))
 		for range 2 {
@@ -107,7 +107,7 @@ func TestUnchangedUpstreamIsDetected(t *testing.T) {
 				seed := drawing(t, c.lies != "kill")
 				e := elect(t, 3, c.executor)
 				e.lying, e.Pretends = []string{c.lying}, []string{c.lies}
-				in, out := rehang.Install(t.Context(), e, leaders{"n1"}, random(seed))
+				in, out := switchUpstream.Install(t.Context(), e, leaders{"n1"}, random(seed))
 				require.Equal(t, c.install, out.Result, out.Reason)
 				if c.install != nemesis.ResultInstalled {
 					require.NotEmpty(t, out.Reason)
@@ -123,7 +123,7 @@ func TestUnchangedUpstreamIsDetected(t *testing.T) {
 func drawing(t *testing.T, cut bool) uint64 {
 	for seed := range uint64(100) {
 		e := elect(t, 3)
-		in, out := rehang.Install(t.Context(), e, leaders{"n1"}, random(seed))
+		in, out := switchUpstream.Install(t.Context(), e, leaders{"n1"}, random(seed))
 		require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 		cuts := len(e.Cuts) > 0
 		in.Heal(t.Context())

@@ -110,7 +110,7 @@ func TestRules(t *testing.T) {
 
 // anyNode lists the faults whose summaries mention the leader or a follower, but that also hit other nodes.
 // Faults with a Strategy need no entry: most of them arrange an election, and mention its leader.
-var anyNode = []string{"split", "bridge", "demote", "step-down", "administrators", "outdate-snapshot", "strangers",
+var anyNode = []string{"split", "bridge", "demote", "step-down", "joint-reconfig", "superseded-snapshot", "unknown-members",
 	"transfer"}
 
 func TestFaults(t *testing.T) {

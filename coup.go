@@ -8,7 +8,6 @@
 package coup
 
 import (
-	"context"
 	"testing"
 
 	"coup/couptest"
@@ -18,17 +17,9 @@ import (
 )
 
 // Main runs the coup command line with the arguments of this process, and exits. Commands test the given system unless
-// --system names another one. The system may be nil, for a program that only adds workloads with [Register].
+// --system names another one. The system may be nil, for a program that only adds workloads with
+// [couptest.Register].
 func Main(system systems.System) { command.Main(system) }
-
-// Workload is an alias for [couptest.Workload].
-type Workload = couptest.Workload
-
-// Operation is an alias for [couptest.Operation].
-type Operation = couptest.Operation
-
-// Register calls [couptest.Register]. Call it before [Main].
-func Register(w Workload) { couptest.Register(w) }
 
 // Plan is an alias for [couptest.Plan].
 type Plan = couptest.Plan
@@ -41,9 +32,6 @@ var ErrMismatch = couptest.ErrMismatch
 
 // Failed calls [couptest.Failed].
 func Failed(err error) error { return couptest.Failed(err) }
-
-// Possible calls [couptest.Possible].
-func Possible(ctx context.Context) error { return couptest.Possible(ctx) }
 
 // Test calls [couptest.Test].
 func Test(t *testing.T, p Plan) {

@@ -65,7 +65,7 @@ func find(ctx context.Context, evidence record.Evidence, options Options) Findin
 		}
 	}
 	j.findings.Stats = stats.Summarise(evidence)
-	if options.reportsRaftState() {
+	if options.ReportsRaftState {
 		missingReports(&j.findings, evidence, options)
 	}
 	return j.findings

@@ -4,13 +4,7 @@ import (
 	"fmt"
 
 	"coup/checker/record"
-	"coup/checker/stats"
 )
-
-// A Failover is a fault, a change of the primary or an outage in a run on endpoints.
-//
-// See [stats.Failover] for details.
-type Failover = stats.Failover
 
 // endpointNotes returns the limits of a verdict on endpoints, for its scope.
 func endpointNotes(e record.Evidence) (notes []string) {

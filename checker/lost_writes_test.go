@@ -24,12 +24,12 @@ func TestLostWritesAreSummarized(t *testing.T) {
 		element(1, 72, 73, history.Add, 6, history.OK),
 	}}
 	require.Equal(t, "2 of 3 acknowledged elements are missing from the final reads of k. They were acknowledged by n1, "+
-		"from 0.012 s to 0.014 s, and split began at 0.010 s.", model.DescribeLostWrites(evidence))
+		"from 0.012 s to 0.014 s, and split began at 0.010 s.", model.LostWrites(evidence).Text)
 	report := Check(t.Context(), evidence, Options{Model: "set"})
-	require.Equal(t, model.DescribeLostWrites(evidence), report.Reasons[1].Text)
+	require.Equal(t, model.LostWrites(evidence).Text, report.Reasons[1].Text)
 	evidence.Ops = evidence.Ops[:1]
-	require.Empty(t, model.DescribeLostWrites(evidence))
+	require.Empty(t, model.LostWrites(evidence).Text)
 	evidence.Ops = append(evidence.Ops, operation(1, 3, 4, history.Read, nil, nil, history.OK),
 		operation(1, 5, 6, history.Read, nil, history.Int(1), history.OK))
-	require.Empty(t, model.DescribeLostWrites(evidence), "a counter has no elements")
+	require.Empty(t, model.LostWrites(evidence).Text, "a counter has no elements")
 }

@@ -76,22 +76,10 @@ type Options struct {
 	Continued bool
 	// Servers lists, by operation type, the nodes that served beside others in those earlier runs.
 	Servers map[history.F][]string
-
-	// Once is the former name of SkipCrossCheck. Setting either has the same effect.
-	//
-	// Deprecated: Use SkipCrossCheck.
-	Once bool
-	// Telling is the former name of ReportsRaftState. Setting either has the same effect.
-	//
-	// Deprecated: Use ReportsRaftState.
-	Telling bool
 }
 
 // MaxGap is the default of Options.MaxGap.
 const MaxGap = progress.MaxGap
-
-// reportsRaftState reports whether ReportsRaftState is set, under either of its names.
-func (o Options) reportsRaftState() bool { return o.ReportsRaftState || o.Telling }
 
 // guarantees returns the options that package model uses.
 func (o Options) guarantees() model.Guarantees {
@@ -102,7 +90,7 @@ func (o Options) guarantees() model.Guarantees {
 func (o Options) forRegister() register.Options {
 	return register.Options{
 		Workers: o.Workers, KeyTimeout: o.KeyTimeout, Timeout: o.Timeout, MaxMemory: o.MaxMemory, Pages: o.Pages,
-		Search: o.Search, SkipCrossCheck: o.SkipCrossCheck || o.Once, Initial: o.Initial, Lease: o.Lease,
+		Search: o.Search, SkipCrossCheck: o.SkipCrossCheck, Initial: o.Initial, Lease: o.Lease,
 	}
 }
 

@@ -29,15 +29,3 @@ func TestOptionsReachEachPackage(t *testing.T) {
 		}
 	}
 }
-
-func TestDeprecatedOptionsStillWork(t *testing.T) {
-	crossChecked := func(options Options) int { return Judge(t.Context(), passingRun(), options).Scope.PorcupineKeys }
-	require.Positive(t, crossChecked(Options{}))
-	require.Zero(t, crossChecked(Options{Once: true}))
-
-	evidence := reportingRun()
-	evidence.Observations[0].Applied = 4 // beyond its commit index
-	checkers := func(options Options) []Result { return Judge(t.Context(), evidence, options).Checkers }
-	require.NotEqual(t, checkers(Options{}), checkers(Options{Telling: true}))
-	require.Equal(t, checkers(Options{ReportsRaftState: true}), checkers(Options{Telling: true}))
-}

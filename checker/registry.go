@@ -36,7 +36,7 @@ func notChecked(err error) string { return fmt.Sprintf("No operation was checked
 // checkVotes runs Votes and, if the nodes report every vote, also checks elections.
 func checkVotes(j checkState) record.Finding {
 	found := raftstate.Votes(j.evidence.Observations)
-	if j.options.reportsRaftState() {
+	if j.options.ReportsRaftState {
 		raftstate.CheckElections(&found, j.evidence, j.options.forRaftState())
 	}
 	return found
@@ -78,7 +78,7 @@ var checkers = []row{
 	finding(NameVotes, func(j *checkState) { j.findings.Votes = checkVotes(*j) },
 		func(f Findings) *record.Finding { return &f.Votes }),
 	finding(NameIndexes, func(j *checkState) {
-		if j.options.reportsRaftState() { // otherwise the nodes' indexes are not comparable
+		if j.options.ReportsRaftState { // otherwise the nodes' indexes are not comparable
 			found := Indexes(j.evidence, j.options)
 			j.findings.Indexes = &found
 		}

@@ -30,7 +30,7 @@ type Report struct {
 	LeaseReads *register.LeaseReads `json:"lease_reads,omitempty"` // set if the run requested lease reads
 	Recipe     *progress.Recipe     `json:"recipe,omitempty"`      // set if the run followed a recipe
 	// Failovers lists the faults, changes of the primary and outages of a run on endpoints.
-	Failovers []Failover `json:"failovers,omitempty"`
+	Failovers []stats.Failover `json:"failovers,omitempty"`
 	// Scope states what the verdict covers. It is nil in verdicts written by earlier releases.
 	Scope *record.Scope `json:"scope,omitempty"`
 }

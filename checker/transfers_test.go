@@ -87,8 +87,11 @@ func TestJepsensBank(t *testing.T) {
 		} {
 			t.Run(fmt.Sprint(json, bug), func(t *testing.T) {
 				text := jepsensBank(rand.New(rand.NewPCG(1, 2)), json, bug)
-				read, err := history.DecodeEDN(strings.NewReader(text))
-				events := read.Events
+				var events []history.Event
+				err := history.ScanEDN(strings.NewReader(text), func(more []history.Event) error {
+					events = append(events, more...)
+					return nil
+				})
 				if json {
 					events, _, err = history.Decode(strings.NewReader(text))
 				}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 
 	"coup/internal/format"
@@ -18,12 +19,15 @@ type LostData struct {
 	TornPages int `json:"torn_pages,omitempty"`
 	// Files lists the effects on single files, starting with the file that was changed last. MoreFiles counts those
 	// that did not fit.
-	Files     LostFiles `json:"files,omitzero"`
-	MoreFiles int       `json:"more_files,omitempty"`
+	Files     []LostFile `json:"files,omitempty"`
+	MoreFiles int        `json:"more_files,omitempty"`
 	// UnseenSyncs means that the node may have synced this data: it never called fsync, and coup could not see its calls
 	// of sync and syncfs.
 	UnseenSyncs bool `json:"unseen_syncs,omitempty"`
 }
+
+// IsZero reports whether nothing was lost.
+func (l LostData) IsZero() bool { return reflect.ValueOf(l).IsZero() }
 
 // Add adds the counts and the files of m to l.
 func (l *LostData) Add(m LostData) {
@@ -31,7 +35,7 @@ func (l *LostData) Add(m LostData) {
 	l.Attributes, l.MoreFiles = l.Attributes+m.Attributes, l.MoreFiles+m.MoreFiles
 	l.TornPages += m.TornPages
 	l.UnseenSyncs = l.UnseenSyncs || m.UnseenSyncs
-	for _, f := range m.Files.All() {
+	for _, f := range m.Files {
 		l.AddFile(f)
 	}
 }
@@ -48,7 +52,7 @@ func (l LostData) String() string {
 	add(l.Names, "directory change")
 	add(l.Attributes, "attribute change")
 	switch {
-	case l == (LostData{}):
+	case l.IsZero():
 		return "nothing"
 	case len(parts) == 0:
 		return "unsynced changes"

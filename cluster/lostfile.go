@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -66,29 +65,16 @@ func (f LostFile) String() string {
 // MaxLostFiles is the number of effects that a LostData lists.
 const MaxLostFiles = 12
 
-// LostFiles is a list that ends at its first zero element. It is an array so that LostData stays comparable.
-type LostFiles [MaxLostFiles]LostFile
-
-// All returns the elements of the list.
-func (l LostFiles) All() []LostFile {
-	if end := slices.Index(l[:], LostFile{}); end >= 0 {
-		return l[:end]
-	}
-	return l[:]
-}
-
-// MarshalJSON encodes the elements of the list.
-func (l LostFiles) MarshalJSON() ([]byte, error) { return json.Marshal(l.All()) }
-
 // AddFile adds an effect to l.Files, or counts it in l.MoreFiles if the list is full. An emptied or removed file
 // then displaces another, because it is more likely to explain a failure.
 func (l *LostData) AddFile(f LostFile) {
-	if free := slices.Index(l.Files[:], LostFile{}); free >= 0 {
-		l.Files[free] = f
+	l.Files = slices.Clone(l.Files) // a copy of l may share the list
+	if len(l.Files) < MaxLostFiles {
+		l.Files = append(l.Files, f)
 		return
 	}
 	l.MoreFiles++
-	for i, listed := range slices.Backward(l.Files[:]) {
+	for i, listed := range slices.Backward(l.Files) {
 		if f.Gone() && !listed.Gone() {
 			l.Files[i] = f
 			return

@@ -24,13 +24,9 @@ type Software interface {
 
 // Traits describe how to reach a system, and which features faults can use beyond its processes, links and disks.
 type Traits struct {
-	Leader bool // nodes report which one is the leader
-	Scans  bool // clients can read all keys with a given prefix
-	// Orders is true if the nodes have raftnode's admin API.
-	//
-	// Deprecated: Use [Traits.AdminAPI] and [Traits.WithAdminAPI].
-	Orders bool
-
+	Leader     bool // nodes report which one is the leader
+	Scans      bool // clients can read all keys with a given prefix
+	AdminAPI   bool // nodes have raftnode's admin API for membership, leadership and snapshots
 	Failpoints bool // nodes can be started with raftnode's failpoints
 	// Failover is how long it may take for a new leader to start serving. Faults are lengthened accordingly. Zero means
 	// a second or two.
@@ -174,15 +170,6 @@ type Process struct {
 // Running is implemented by clusters that report which Software their nodes run.
 type Running interface{ Software() Software }
 
-// AdminAPI reports whether the nodes have raftnode's admin API for membership, leadership and snapshots.
-func (t Traits) AdminAPI() bool { return t.Orders }
-
-// WithAdminAPI returns a copy of t whose AdminAPI method reports has.
-func (t Traits) WithAdminAPI(has bool) Traits {
-	t.Orders = has
-	return t
-}
-
 // Restart returns how long a cluster of the given size may take to serve again after most of its nodes were down. Zero
 // means a few seconds.
 func (t Traits) Restart(nodes int) time.Duration { return t.PeerWait * time.Duration(max(nodes-1, 0)) }
@@ -197,7 +184,7 @@ func TraitsOf(c Cluster) Traits {
 	if r, ok := c.(Running); ok && r.Software() != nil {
 		return r.Software().Traits()
 	}
-	return Traits{Leader: true, Failpoints: true}.WithAdminAPI(true)
+	return Traits{Leader: true, Failpoints: true, AdminAPI: true}
 }
 
 // Reporting is Software whose nodes report the cluster's voting and non-voting members.

@@ -29,9 +29,6 @@ type CleanOptions struct {
 // Clean removes the leftovers of runs whose owning process is dead. It returns what it removed or, in a dry run, would
 // remove. It keeps everything that a live run uses, including images, from which the run may be about to start a
 // container.
-func Clean(ctx context.Context, o CleanOptions) ([]string, error) { return Environment{}.Clean(ctx, o) }
-
-// Clean is like the function [Clean], but uses the environment's Library.
 func (e Environment) Clean(ctx context.Context, o CleanOptions) ([]string, error) {
 	c, err := dial(ctx)
 	if err != nil {

@@ -21,7 +21,7 @@ func ExampleEnvironment_Capabilities() {
 
 // A dry run lists what killed runs have left behind, without removing it. It needs a Docker daemon.
 func ExampleClean() {
-	leftovers, err := docker.Clean(context.Background(), docker.CleanOptions{DryRun: true})
+	leftovers, err := docker.Environment{}.Clean(context.Background(), docker.CleanOptions{DryRun: true})
 	if err != nil {
 		log.Fatal(err)
 	}

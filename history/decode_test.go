@@ -22,7 +22,7 @@ func TestValuesMeanTheSameInEveryFormat(t *testing.T) {
 			events, _, err := Decode(strings.NewReader(`{"process":0,"type":"ok","f":"` + f + `","value":` + text + "}\n"))
 			require.NoError(t, err)
 			require.Equal(t, want, events[0].Value, "JSON %s", f)
-			edn, err := DecodeEDN(strings.NewReader("{:process 0 :type :invoke :f :" + f + "} {:process 0 :type :ok :f :" + f +
+			edn, err := decodeEDN(strings.NewReader("{:process 0 :type :invoke :f :" + f + "} {:process 0 :type :ok :f :" + f +
 				" :value " + text + "}"))
 			require.NoError(t, err, text)
 			require.Equal(t, want, edn.Events[1].Value, "EDN %s", f)
@@ -98,7 +98,7 @@ func TestRevisionsMayBeQuoted(t *testing.T) {
 	for _, bad := range []string{`"x"`, `-1`, `""`, `true`, `[1]`} {
 		require.ErrorContains(t, e.UnmarshalJSON([]byte(start+`"revision":`+bad+`}`)), "must be a whole number", bad)
 	}
-	h, err := DecodeEDN(strings.NewReader(`{:process 0 :type :invoke :f :read}
+	h, err := decodeEDN(strings.NewReader(`{:process 0 :type :invoke :f :read}
 		{:process 0 :type :ok :f :read :coup/revision "5"}`))
 	require.NoError(t, err)
 	require.EqualValues(t, 5, h.Events[1].Revision)

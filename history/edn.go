@@ -3,11 +3,9 @@ package history
 import (
 	"bufio"
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"math"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,15 +13,6 @@ import (
 
 	"coup/internal/plaintext"
 )
-
-// EDN is a history that was read from the EDN format of Jepsen and Knossos.
-type EDN struct {
-	// Events is a valid history (see [Validate]), without the nemesis's events. Key is empty if the values are not the
-	// [key value] tuples of jepsen.independent.
-	Events []Event
-	// Timed is true if the file has timestamps. Otherwise the events are spaced one second apart, in file order.
-	Timed bool
-}
 
 // Keywords for the fields of an Event that have no equivalent in Jepsen.
 const (
@@ -39,37 +28,6 @@ const (
 	ednTerm     = ":coup/term"
 	ednHeld     = ":coup/held" // its value is :absent for a register that was never written
 )
-
-// ReadEDN reads the history in a file; see DecodeEDN.
-func ReadEDN(path string) (EDN, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return EDN{}, err
-	}
-	defer file.Close()
-	h, err := DecodeEDN(file)
-	if damage, is := errors.AsType[*FormatError](err); is {
-		damage.Path = path
-	}
-	return h, err
-}
-
-// DecodeEDN reads a whole EDN history into memory; see [ScanEDN].
-func DecodeEDN(r io.Reader) (h EDN, err error) {
-	h.Timed = true
-	err = ScanEDN(r, func(events []Event) error {
-		if len(h.Events)+len(events) > MaxEventsInMemory {
-			return tooManyEvents(MaxEventsInMemory)
-		}
-		h.Events = append(h.Events, events...)
-		h.Timed = !events[0].Untimed
-		return nil
-	})
-	if err != nil {
-		return EDN{}, err
-	}
-	return h, nil
-}
 
 // ScanEDN reads a Jepsen history and passes its events to yield in batches. A batch is valid only until yield returns.
 // The input may be a sequence of maps, a vector of maps, or a Jepsen log. Malformed input results in a *FormatError.

@@ -23,7 +23,7 @@ func TestAmbiguousCounterOperationsAreRefused(t *testing.T) {
 		begin + finish + add + set:                                       "only for counters",
 		"{:process 0 :type :invoke :f :decr :value -1}":                  "cannot take",
 	} {
-		_, err := DecodeEDN(strings.NewReader(text))
+		_, err := decodeEDN(strings.NewReader(text))
 		require.ErrorContains(t, err, want, text)
 	}
 }

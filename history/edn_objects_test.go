@@ -13,7 +13,7 @@ import (
 )
 
 // Catches a reader that misses a format in which other suites write operations on objects other than registers.
-func TestDecodeEDNOfObjects(t *testing.T) {
+func TestScanEDNOfObjects(t *testing.T) {
 	type event struct {
 		f     F
 		kind  Type
@@ -74,7 +74,7 @@ func TestDecodeEDNOfObjects(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h, err := DecodeEDN(strings.NewReader(c.text))
+			h, err := decodeEDN(strings.NewReader(c.text))
 			require.NoError(t, err)
 			var got []event
 			for _, e := range h.Events {
@@ -95,7 +95,7 @@ func TestLogsOfAllReleases(t *testing.T) {
 		"history.txt, no log": "",
 	} {
 		t.Run(name, func(t *testing.T) {
-			h, err := DecodeEDN(strings.NewReader(before + "3\t:invoke\t:write\t4\n" + before + ":nemesis\t:info\t:kill\tnil\n" +
+			h, err := decodeEDN(strings.NewReader(before + "3\t:invoke\t:write\t4\n" + before + ":nemesis\t:info\t:kill\tnil\n" +
 				before + "3\t:info\t:write\t4\tindeterminate: no answer\n"))
 			require.NoError(t, err)
 			require.Equal(t, []Event{
@@ -105,7 +105,7 @@ func TestLogsOfAllReleases(t *testing.T) {
 			}, h.Events)
 		})
 	}
-	_, err := DecodeEDN(strings.NewReader("2024-01-02 INFO jepsen.core - Everything looks good!\n"))
+	_, err := decodeEDN(strings.NewReader("2024-01-02 INFO jepsen.core - Everything looks good!\n"))
 	require.ErrorContains(t, err, "no line of this log contains an operation")
 }
 
@@ -119,7 +119,7 @@ func TestUnsuccessfulOperationsMayHaveAnyValue(t *testing.T) {
 		{":enqueue, :value 3", "", ":timed-out"}, {":txn, :value [[:w 1 2]]", "", ":timed-out"},
 	} {
 		for _, end := range []Type{Fail, Info} {
-			h, err := DecodeEDN(strings.NewReader("{:process 0, :type :invoke, :time -1, :f " + c.asked + "}\n" +
+			h, err := decodeEDN(strings.NewReader("{:process 0, :type :invoke, :time -1, :f " + c.asked + "}\n" +
 				"{:process 0, :type :" + string(end) + ", :time -1, :f " + c.asked[:strings.Index(c.asked, ",")] +
 				", :value " + c.end + "}"))
 			require.NoError(t, err)
@@ -170,7 +170,7 @@ func TestEditedFilesDecodeIdentically(t *testing.T) {
 			require.NoError(t, err)
 			require.False(t, torn)
 			require.Equal(t, want, events)
-			h, err := DecodeEDN(strings.NewReader(save(edn)))
+			h, err := decodeEDN(strings.NewReader(save(edn)))
 			require.NoError(t, err)
 			require.Equal(t, want, h.Events)
 		})
@@ -179,7 +179,7 @@ func TestEditedFilesDecodeIdentically(t *testing.T) {
 	for _, text := range []string{latin1, strings.ReplaceAll(edn, "é", "\xe9")} {
 		_, _, err := Decode(strings.NewReader(text))
 		if !strings.HasPrefix(text, `{"`) {
-			_, err = DecodeEDN(strings.NewReader(text))
+			_, err = decodeEDN(strings.NewReader(text))
 		}
 		require.ErrorContains(t, err, "line 1: it has bytes that are not UTF-8: save the file as UTF-8")
 	}

@@ -3,8 +3,7 @@ package history
 import (
 	"bytes"
 	"fmt"
-	"os"
-	"path/filepath"
+	"io"
 	"reflect"
 	"slices"
 	"strings"
@@ -26,7 +25,7 @@ const jepsens = `#jepsen.history.Op{:index 0, :time 3404914, :type :invoke, :pro
 `
 
 // Catches a reader that rejects Elle's examples, which omit processes, functions or invocations.
-func TestDecodeEDNOfElle(t *testing.T) {
+func TestScanEDNOfElle(t *testing.T) {
 	for _, test := range []struct {
 		name, text string
 		events     []string
@@ -44,7 +43,7 @@ func TestDecodeEDNOfElle(t *testing.T) {
 			`0 invoke txn [[":w",5,8]]`, `1 invoke txn [[":r",5,8]]`, `0 ok txn [[":w",5,8]]`, `1 ok txn [[":r",5,8]]`}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			h, err := DecodeEDN(strings.NewReader(test.text))
+			h, err := decodeEDN(strings.NewReader(test.text))
 			require.NoError(t, err)
 			var reported []string
 			for _, e := range h.Events {
@@ -64,10 +63,10 @@ func TestEncodeEDNWritesTransactionsForElle(t *testing.T) {
 }
 
 // Catches a reader that misses one of the formats that Jepsen and Knossos write.
-func TestDecodeEDN(t *testing.T) {
-	h, err := DecodeEDN(strings.NewReader(jepsens))
+func TestScanEDN(t *testing.T) {
+	h, err := decodeEDN(strings.NewReader(jepsens))
 	require.NoError(t, err)
-	require.Equal(t, EDN{Timed: true, Events: []Event{
+	require.Equal(t, ednHistory{Timed: true, Events: []Event{
 		{Index: 0, Time: 3404914, Process: 0, Type: Invoke, F: Write, Key: "7", Value: Int(3)},
 		{Index: 1, Filed: 2, Time: 3604914, Process: 1, Type: Invoke, F: CAS, Key: "7", Value: Pair{3, 4}},
 		{Index: 2, Filed: 3, Time: 3704914, Process: 0, Type: OK, F: Write, Key: "7", Value: Int(3), Node: "n2"},
@@ -94,17 +93,17 @@ func TestDecodeEDN(t *testing.T) {
 			{:process 4, :type :ok, :f :read, :value 3} {:process 5, :type :fail, :f :cas, :value [3 4], :error :taken}`,
 	} {
 		t.Run(name, func(t *testing.T) {
-			h, err := DecodeEDN(strings.NewReader(text))
+			h, err := decodeEDN(strings.NewReader(text))
 			require.NoError(t, err)
-			require.Equal(t, EDN{Events: lone}, h)
+			require.Equal(t, ednHistory{Events: lone}, h)
 		})
 	}
 }
 
 // Catches a reader that makes two operations concurrent although one completed before the other began. Jepsen reads an
 // event's time before it appends the event to the history.
-func TestDecodeEDNPreservesOrder(t *testing.T) {
-	h, err := DecodeEDN(strings.NewReader(`{:process 0, :type :invoke, :f :read, :time 10}
+func TestScanEDNPreservesOrder(t *testing.T) {
+	h, err := decodeEDN(strings.NewReader(`{:process 0, :type :invoke, :f :read, :time 10}
 		{:process 0, :type :ok, :f :read, :time 20} {:process 1, :type :invoke, :f :read, :time 20}
 		{:process 2, :type :invoke, :f :read, :time 15} {:process 1, :type :ok, :f :read, :time 30}`))
 	require.NoError(t, err)
@@ -116,7 +115,7 @@ func TestDecodeEDNPreservesOrder(t *testing.T) {
 }
 
 // Catches a reader that accepts corrupt input, or reports the wrong position.
-func TestDecodeEDNRejectsCorruptInput(t *testing.T) {
+func TestScanEDNRejectsCorruptInput(t *testing.T) {
 	good := `{:process 0, :type :invoke, :f :write, :value 1, :time 5, :index 3}`
 	replace := func(old, new string) string { return strings.Replace(good, old, new, 1) }
 	for name, c := range map[string]struct{ bad, want string }{
@@ -150,7 +149,7 @@ func TestDecodeEDNRejectsCorruptInput(t *testing.T) {
 		"a write of nothing": {replace("1", "nil"), "a write cannot have the value <nil>"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := DecodeEDN(
+			_, err := decodeEDN(
 				strings.NewReader(
 					"{:process :nemesis, :value \"two\nlines\"} ; and one more\n{:process 1, :type :invoke, :f :read, :index 2}\n" +
 						c.bad))
@@ -164,13 +163,11 @@ func TestDecodeEDNRejectsCorruptInput(t *testing.T) {
 		`{:process 0 :type :invoke :f :read :value [7 nil]} {:process 1 :type :invoke :f :read :value ["7" nil]}`: `its key is "7", but a key of another type also has the name 7`,
 		`{:process 0 :type :invoke :f :read :value [[7] nil]}`:                                                    `its key is [7], not a number`,
 	} {
-		_, err := DecodeEDN(strings.NewReader(text))
+		_, err := decodeEDN(strings.NewReader(text))
 		require.ErrorContains(t, err, want)
 	}
-	path := filepath.Join(t.TempDir(), "history.edn")
-	require.NoError(t, os.WriteFile(path, []byte("\n\n7"), 0o600))
-	_, err := ReadEDN(path)
-	require.ErrorContains(t, err, path+", line 3: 7 is not an operation")
+	_, err := decodeEDN(strings.NewReader("\n\n7"))
+	require.ErrorContains(t, err, "line 3: 7 is not an operation")
 }
 
 // Catches events that change when they are written and read back.
@@ -182,7 +179,7 @@ func TestRoundTrip(t *testing.T) {
 func requireTheSame(t require.TestingT, events []Event) {
 	var text, lines bytes.Buffer
 	require.NoError(t, EncodeEDN(&text, events))
-	back, err := DecodeEDN(&text)
+	back, err := decodeEDN(&text)
 	require.NoError(t, err)
 	require.Equal(t, events, back.Events)
 	require.True(t, back.Timed)
@@ -283,7 +280,7 @@ func FuzzDecodeEDN(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		h, err := DecodeEDN(strings.NewReader(text))
+		h, err := decodeEDN(strings.NewReader(text))
 		if err != nil {
 			var damage *FormatError
 			require.ErrorAs(t, err, &damage)
@@ -297,7 +294,7 @@ func FuzzDecodeEDN(f *testing.F) {
 			h.Events[i].Filed = 0
 		}
 		require.NoError(t, EncodeEDN(&again, h.Events))
-		back, err := DecodeEDN(&again)
+		back, err := decodeEDN(&again)
 		require.NoError(t, err)
 		require.Equal(t, h.Events, back.Events)
 	})
@@ -312,11 +309,27 @@ func TestRecordsCostNoMoreThanMaps(t *testing.T) {
 	}
 	cost := func(text string) float64 {
 		return testing.AllocsPerRun(5, func() {
-			h, err := DecodeEDN(strings.NewReader(text))
+			h, err := decodeEDN(strings.NewReader(text))
 			require.NoError(t, err)
 			require.Len(t, h.Events, 200)
 		})
 	}
 	records := strings.ReplaceAll(maps.String(), "{", "#jepsen.history.Op{")
 	require.Less(t, cost(records), 1.1*cost(maps.String()))
+}
+
+// ednHistory is a whole EDN history in memory.
+type ednHistory struct {
+	Events []Event
+	Timed  bool // the file has timestamps
+}
+
+func decodeEDN(r io.Reader) (h ednHistory, err error) {
+	h.Timed = true
+	err = ScanEDN(r, func(events []Event) error {
+		h.Events = append(h.Events, events...)
+		h.Timed = !events[0].Untimed
+		return nil
+	})
+	return h, err
 }

@@ -5,8 +5,8 @@
 // validates a history and pairs the events into [Op] values. [F] identifies the type of an operation, and [Value] holds
 // its argument or result.
 //
-// The native file format is JSON Lines; see [Writer], [Decode] and, for large files, [Scan]. [DecodeEDN], [ScanEDN] and
-// [EncodeEDN] handle Jepsen's EDN format.
+// The native file format is JSON Lines; see [Writer], [Decode] and, for large files, [Scan]. [ScanEDN] and [EncodeEDN]
+// handle Jepsen's EDN format.
 //
 // The only coup package that this one imports is plaintext.
 package history

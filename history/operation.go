@@ -125,11 +125,6 @@ func (f F) row() *Operation {
 // HasResult reports whether the operation's OK event carries a result, instead of repeating the argument.
 func (f F) HasResult() bool { return f.row().Answers }
 
-// Answers is the former name of HasResult.
-//
-// Deprecated: Use [F.HasResult].
-func (f F) Answers() bool { return f.HasResult() }
-
 // Changes reports whether the operation may modify its object. An operation that does not is known to have had no
 // effect even if there is no response.
 func (f F) Changes() bool { return f.row().Changes }

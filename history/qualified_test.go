@@ -27,7 +27,7 @@ func TestQualifiedOperationsRoundTrip(t *testing.T) {
 	require.Equal(t, events, decoded)
 
 	require.NoError(t, EncodeEDN(&edn, events))
-	h, err := DecodeEDN(&edn)
+	h, err := decodeEDN(&edn)
 	require.NoError(t, err)
 	require.Equal(t, events, h.Events)
 }

@@ -75,7 +75,7 @@ var electNode = Fault{
 	Takes: []Resource{ClaimLinks}, Proof: stepProof, Patience: 2 * time.Minute,
 	Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
 		followers := s.others()
-		if disturbed := Without(followers, Without(followers, s.PreviousTargets()...)...); len(disturbed) > 0 {
+		if disturbed := Without(followers, Without(followers, s.PreviousTargets...)...); len(disturbed) > 0 {
 			followers = disturbed
 		}
 		candidate := Shuffled(followers, s.Rand)[:1]

@@ -305,6 +305,6 @@ func (s *Scene) victim(eligible []string, kinds ...ResourceKind) (node string, e
 	} else {
 		candidates = append(candidates, s.others()...)
 	}
-	others := Without(s.preferred(candidates), s.PreviousTargets()...)
+	others := Without(s.preferred(candidates), s.PreviousTargets...)
 	return claimOne(s.View, append(Without(s.preferred(candidates), others...), others...), eligible, kinds...)
 }

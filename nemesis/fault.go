@@ -94,17 +94,10 @@ type Scene struct {
 	Rand    Rand
 	Leader  string // the self-reported leader with the highest term; empty only for Leaderless faults
 
-	previous *[]string // a pointer, so that Scene stays comparable
+	// PreviousTargets holds the targets of the fault that this one follows up on. It is nil if this is not a follow-up.
+	PreviousTargets []string
 	// Prefer is RoleLeader or RoleFollower if a fault that may hit any one node should hit such a node, as in a replay.
 	Prefer string
-}
-
-// PreviousTargets returns the targets of the fault that this one follows up on, or nil if this is not a follow-up.
-func (s *Scene) PreviousTargets() []string {
-	if s.previous == nil {
-		return nil
-	}
-	return *s.previous
 }
 
 // Check returns nil if the fault can be injected into c, and otherwise an error that gives the reason and a remedy.

@@ -12,7 +12,7 @@ var killNode = newKillNode()
 func newKillNode() Fault {
 	f := Killing.to(func(s *Scene) []string {
 		nodes := IDs(s.Cluster)
-		previous := s.PreviousTargets()
+		previous := s.PreviousTargets
 		if preferred := Without(previous, Without(previous, nodes...)...); len(preferred) > 0 {
 			nodes = preferred
 		}
@@ -31,7 +31,7 @@ func newKillNode() Fault {
 func (f Fault) Following(targets []string) Fault {
 	do := f.Do
 	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
-		s.previous = &targets
+		s.PreviousTargets = targets
 		return do(ctx, s)
 	}
 	return f

@@ -99,7 +99,7 @@ type maintainer struct {
 
 func (m *Maintenance) begin(ctx context.Context, s *Scene) *maintainer {
 	order := s.preferred(Shuffled(IDs(s.Cluster), s.Rand))
-	others := Without(order, s.PreviousTargets()...)
+	others := Without(order, s.PreviousTargets...)
 	r := &maintainer{Maintenance: m, scene: s, state: maintenanceStateOf(s.View),
 		order: append(Without(order, others...), others...)}
 	r.lasting, r.abandon = context.WithCancel(context.WithoutCancel(ctx))

@@ -95,7 +95,7 @@ func (s *Scene) reform(ctx context.Context, draw DrawChange) (Installed, Outcome
 func toChangeMembers(keepsData bool) Ability {
 	return func(c cluster.Cluster) error {
 		switch a := MembershipAPI(c); {
-		case cluster.TraitsOf(c).AdminAPI():
+		case cluster.TraitsOf(c).AdminAPI:
 		case a == nil:
 			return errNoMembershipAPI
 		case keepsData && RejoinsEmpty(a):

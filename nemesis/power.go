@@ -49,7 +49,7 @@ func tornWrite(file string) Fault {
 			}
 			outcome := Outcome{Result: ResultInstalled, Targets: []string{b.Node}}
 			var err error
-			if s.Rand.IntN(2) == 0 && s.PreviousTargets() == nil { // a follow-up finds a node that has just started
+			if s.Rand.IntN(2) == 0 && s.PreviousTargets == nil { // a follow-up finds a node that has just started
 				if _, _, err = KillNodes(ctx, s.Cluster, outcome.Targets); err == nil {
 					outcome.RestartedFirst = outcome.Targets
 					err = b.Revive(ctx, b.Node)

@@ -88,7 +88,7 @@ func decisiveQuorum(before, voters []string, leader string) []string {
 	return slices.Sorted(slices.Values(quorum))
 }
 
-// CanProveQuorum returns an error that wraps ErrNotObservable if ProveQuorum cannot test a change of the voters.
+// CanProveQuorum returns an error that wraps ErrNotObservable if TestQuorum cannot test a change of the voters.
 func (s *Scene) CanProveQuorum(before, voters []string) error {
 	if decisiveQuorum(before, voters, "") == nil {
 		return notObservable("every majority of the new voters might also have been one without the change")
@@ -126,16 +126,11 @@ func (s *Scene) exclude(ctx context.Context) (release func(), err error) {
 	return release, nil
 }
 
-// ProveQuorum verifies by its effect that the voters have changed: the cluster must serve with only a majority of the
+// TestQuorum verifies by its effect that the voters have changed: the cluster must serve with only a majority of the
 // new voters connected. That fails if an added node has no vote, or if a removed one still has its vote. The partition
 // is active in held until it has been healed, which the caller must repeat if held is not empty afterward.
-func (s *Scene) ProveQuorum(ctx context.Context, before, voters []string, held *Successive) (*QuorumProof, error) {
-	test, err := s.TestQuorum(ctx, before, voters, held)
-	return test.Proof, err
-}
-
-// TestQuorum is like ProveQuorum, but also returns when nodes were isolated, which the fault should record with
-// Outcome.WithQuorum.
+//
+// The result also says when nodes were isolated, which the fault should record with Outcome.WithQuorum.
 func (s *Scene) TestQuorum(ctx context.Context, before, voters []string, held *Successive) (QuorumTest, error) {
 	var test QuorumTest
 	if err := s.CanProveQuorum(before, voters); err != nil {

@@ -217,7 +217,7 @@ func (s Selection) On(c cluster.Cluster) (faults []Fault, left []LeftOut, err er
 	for _, f := range s.faults {
 		err := f.Check(c)
 		if err == nil && !s.named[f.Name] && !s.members && f.Class == ClassMembership && MembershipAPI(c) != nil &&
-			!cluster.TraitsOf(c).AdminAPI() && f.maintenance == nil &&
+			!cluster.TraitsOf(c).AdminAPI && f.maintenance == nil &&
 			(!s.adaptive || f.Strategy == "") {
 			err = fmt.Errorf(
 				"%s changes the membership; for systems other than raftnode, select it by name or with the group "+

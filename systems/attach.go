@@ -24,7 +24,7 @@ func (a attached) Traits() cluster.Traits {
 	t.Containers, t.Attached, t.Failpoints = true, &a.to, false
 	if a.to.Pods != nil {
 		// Admin commands name nodes by coup's IDs, which pods do not have. And a new pod is not found by its peers at once.
-		t = t.WithAdminAPI(false)
+		t.AdminAPI = false
 		t.Start = max(t.Start, podStart)
 	}
 	return t

@@ -25,7 +25,7 @@ type ExitPatterns struct {
 // ExitPatternsOf returns the exit patterns of s. The Refused patterns are in lower case, so that they can be matched
 // against log lines that were converted to lower case.
 func ExitPatternsOf(s System) ExitPatterns {
-	patterns := s.Signs()
+	patterns := s.ExitPatterns()
 	patterns.Refused = slices.Clone(patterns.Refused)
 	for i, pattern := range patterns.Refused {
 		patterns.Refused[i] = strings.ToLower(pattern)
@@ -67,13 +67,3 @@ const Traceback = "Traceback (most recent call last)"
 
 // All returns the Broken, Refused and Crashed patterns.
 func (s ExitPatterns) All() []string { return slices.Concat(s.Broken, s.Refused, s.Crashed) }
-
-// Signs is the former name of [ExitPatterns].
-//
-// Deprecated: Use [ExitPatterns].
-type Signs = ExitPatterns
-
-// CommonSigns is the former name of [CommonExitPatterns].
-//
-// Deprecated: Use [CommonExitPatterns].
-func CommonSigns() Signs { return CommonExitPatterns() }

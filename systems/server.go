@@ -25,12 +25,7 @@ import (
 // control, embed it or implement System yourself.
 type Server struct {
 	SystemName string // name of the system in reports
-	// Called is the former name of SystemName. It is used if SystemName is empty.
-	//
-	// Deprecated: Use SystemName.
-	Called string
-
-	Path string // path of the node program
+	Path       string // path of the node program
 	// Arguments returns a node's command-line arguments, which are used for its first start and for every restart. The
 	// node must serve clients on Port, and may use any other port.
 	Arguments func(cluster.Launch) []string
@@ -142,7 +137,7 @@ func End(done *history.Event, err error) {
 }
 
 // Name implements cluster.Software.
-func (s *Server) Name() string { return cmp.Or(s.SystemName, s.Called) }
+func (s *Server) Name() string { return s.SystemName }
 
 // Traits implements cluster.Software.
 func (s *Server) Traits() cluster.Traits {
@@ -210,8 +205,8 @@ func (s *Server) OwnClient() string {
 	return "the function Ask"
 }
 
-// Signs implements System.
-func (s *Server) Signs() ExitPatterns {
+// ExitPatterns implements System.
+func (s *Server) ExitPatterns() ExitPatterns {
 	all, common := s.Exits, CommonExitPatterns()
 	all.Broken = slices.Concat(all.Broken, common.Broken)
 	all.Crashed = slices.Concat(all.Crashed, common.Crashed)

@@ -41,11 +41,8 @@ type System interface {
 	// Connect returns a connection to a cluster. Nodes may be added and removed during the run; the function nodes
 	// returns the current ones.
 	Connect(s Settings, nodes func() []cluster.Node) (Connection, error)
-	// Signs returns the log patterns that explain why a node's process exited. Every System implements it under this
-	// name, because renaming the method would break existing systems. [Server] implements it from its Exits field.
-	//
-	// Deprecated: Call [ExitPatternsOf] instead.
-	Signs() ExitPatterns
+	// ExitPatterns returns the log patterns that explain why a node's process exited.
+	ExitPatterns() ExitPatterns
 }
 
 // Unpackable is a system that is packaged as a container image, but can also run without a container.

@@ -22,7 +22,7 @@ type counter struct{ *rotating }
 func (g *counter) choose(int) Op {
 	o := g.active[g.random.IntN(len(g.active))]
 	if g.random.IntN(100) < readPercent {
-		return Op{F: history.Read, Key: o.key}.WithFollowerRead(g.random.IntN(2) == 0)
+		return Op{F: history.Read, Key: o.key, FollowerRead: g.random.IntN(2) == 0}
 	}
 	return g.add(o)
 }

@@ -44,7 +44,7 @@ const recentKeysRead = 400
 func (g *ephemeral) hold(process int) Op {
 	if g.created > 0 && g.random.IntN(100) < readPercent {
 		back := g.random.IntN(1 + g.random.IntN(min(g.created, recentKeysRead)))
-		return Op{F: history.Read, Key: g.key(g.created - back)}.WithFollowerRead(g.random.IntN(2) == 0)
+		return Op{F: history.Read, Key: g.key(g.created - back), FollowerRead: g.random.IntN(2) == 0}
 	}
 	op, holds := g.held[process]
 	_, refused := g.first[process]

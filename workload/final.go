@@ -117,7 +117,7 @@ func (g *FinalReads) Next(now time.Duration) Next {
 		node = read.node
 	}
 	g.inFlight[process] = read.place
-	op := Op{Process: process, F: g.options.F, Key: read.key, Node: node, Here: read.node != "", Patient: true}
+	op := Op{Process: process, F: g.options.F, Key: read.key, Node: node, FollowerRead: read.node != "", Patient: true}
 	if op.F == history.Txn {
 		op.Key, op.Value = "", g.options.Values[read.key]
 		if op.Value == nil {
@@ -132,9 +132,6 @@ func (g *FinalReads) Next(now time.Duration) Next {
 
 // Ask implements Generator.
 func (g *FinalReads) Ask(nodes []string) { g.slots.setNodes(nodes) }
-
-// SetNodes is an alias for Ask.
-func (g *FinalReads) SetNodes(nodes []string) { g.Ask(nodes) }
 
 // Completed implements Generator.
 func (g *FinalReads) Completed(e history.Event) {

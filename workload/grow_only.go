@@ -63,7 +63,7 @@ func (g *growOnly) put(f history.F) Op {
 	at := g.random.IntN(len(g.active))
 	o := g.active[at]
 	if g.random.IntN(100) < readPercent {
-		return Op{F: history.Read, Key: o.key}.WithFollowerRead(g.random.IntN(2) == 0)
+		return Op{F: history.Read, Key: o.key, FollowerRead: g.random.IntN(2) == 0}
 	}
 	o.elements++
 	if o.elements >= maxElements {

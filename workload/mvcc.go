@@ -344,6 +344,3 @@ func (g *multiVersion) Ask(nodes []string) {
 	g.rotating.Ask(nodes)
 	g.watchers.Ask(nodes)
 }
-
-// SetNodes is an alias for Ask.
-func (g *multiVersion) SetNodes(nodes []string) { g.Ask(nodes) }

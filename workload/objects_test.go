@@ -319,7 +319,7 @@ func TestFinalReadsFindTheServingNode(t *testing.T) {
 				s.serve(op, e)
 			}
 			nodes := []string{"n1", "n2", "n3"}
-			g := load.Load(Options{Seed: 5, Nodes: nodes, Keys: 3, Until: 3 * time.Second, MovesOn: true})
+			g := load.Load(Options{Seed: 5, Nodes: nodes, Keys: 3, Until: 3 * time.Second, SwitchOnFailure: true})
 			trial.play(g, time.Minute)
 			final := g.Final(FinalReadOptions{Seed: 5, Nodes: nodes, Until: 20 * time.Second, Alone: alone})
 			trial.play(final, time.Minute)

@@ -96,9 +96,6 @@ func (p *pace) turn(now time.Duration, generate func(process int) Op) Next {
 // Ask implements Generator.
 func (p *pace) Ask(nodes []string) { p.slots.setNodes(nodes) }
 
-// SetNodes is an alias for Ask.
-func (p *pace) SetNodes(nodes []string) { p.Ask(nodes) }
-
 // UnusedProcess returns a process number that is higher than all those used so far.
 func (p *pace) UnusedProcess() int {
 	if p.others != nil {

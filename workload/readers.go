@@ -342,7 +342,7 @@ func (g *readers) choose(now time.Duration, node string) (Op, probe) {
 // local returns a read that the node serves from its own replica, if the system can do that.
 func (g *readers) local(key string) Op {
 	op := g.target.read(key)
-	op.Here, op.Lease = true, false
+	op.FollowerRead, op.Lease = true, false
 	return op
 }
 

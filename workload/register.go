@@ -24,10 +24,6 @@ type Options struct {
 	Scans       bool          // transactions may scan all keys with a given prefix
 	// SwitchOnFailure makes a client switch nodes after a failed request, since often only the leader serves.
 	SwitchOnFailure bool
-	// MovesOn is the former name of SwitchOnFailure. Setting either has the same effect.
-	//
-	// Deprecated: Use SwitchOnFailure.
-	MovesOn bool
 	// Capabilities describes which register operations the client supports.
 	Capabilities Capabilities
 	// Varied makes the load exercise storage, with numbers of up to 31 bits, keys that are written once, and deletes if
@@ -47,7 +43,7 @@ type Options struct {
 
 func (o Options) withDefaults() Options {
 	o.Rate, o.Until = cmp.Or(max(0, o.Rate), 100), cmp.Or(max(0, o.Until), Never)
-	o.Concurrency, o.SwitchOnFailure = cmp.Or(max(0, o.Concurrency), 10), o.SwitchOnFailure || o.MovesOn
+	o.Concurrency = cmp.Or(max(0, o.Concurrency), 10)
 	o.Keys, o.KeyPrefix = cmp.Or(max(0, o.Keys), 5), cmp.Or(o.KeyPrefix, "k")
 	o.OpsPerKey, o.OpenPerKey = cmp.Or(max(0, o.OpsPerKey), 200), cmp.Or(max(0, o.OpenPerKey), 3)
 	return o
@@ -241,7 +237,7 @@ func (g *Registers) read(key string) Op {
 	// Do not consume a random number if there is only one read mode, so that existing seeds generate the same load.
 	if lease, local := g.options.LeaseReads, g.options.LocalReads; lease+local > 0 {
 		roll := g.random.IntN(100)
-		op.Lease, op.Here = roll < lease, roll >= lease && roll < lease+local
+		op.Lease, op.FollowerRead = roll < lease, roll >= lease && roll < lease+local
 	}
 	return op
 }

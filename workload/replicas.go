@@ -77,7 +77,7 @@ func (g *replicaReads) Next(now time.Duration) Next {
 	}
 	p := g.optional[0]
 	g.optional, g.sent[process] = g.optional[1:], p.node
-	op := Op{Process: process, F: history.Read, Key: p.key, Node: p.node, Here: true, Patient: true}
+	op := Op{Process: process, F: history.Read, Key: p.key, Node: p.node, FollowerRead: true, Patient: true}
 	return Next{Kind: Invoke, Op: op}
 }
 

@@ -14,7 +14,7 @@ import (
 // abandon a node permanently or because of a cas mismatch.
 func TestClientsFindTheServingNode(t *testing.T) {
 	asked := func(switchOnFailure bool, refusal string) (leader, others int) {
-		g := NewRegisters(Options{Seed: 1, Nodes: []string{"n1", "n2", "n3", "n4", "n5"}, MovesOn: switchOnFailure})
+		g := NewRegisters(Options{Seed: 1, Nodes: []string{"n1", "n2", "n3", "n4", "n5"}, SwitchOnFailure: switchOnFailure})
 		for now := time.Duration(0); now < 20*time.Second; {
 			next := g.Next(now)
 			if next.Kind != Invoke {

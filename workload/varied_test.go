@@ -154,7 +154,7 @@ func TestOnlyDeclaredOperationsAreGenerated(t *testing.T) {
 func TestFinalReadsFindOneReplicaThatLostAKey(t *testing.T) {
 	const length = 3 * time.Second
 	basic := full(1).basic()
-	basic.MovesOn = true
+	basic.SwitchOnFailure = true
 	for _, o := range []Options{full(1), basic} {
 		for _, node := range fiveNodes {
 			c := new(replicated)
@@ -193,7 +193,7 @@ func TestFinalReadsRequireOnlyNodesThatServed(t *testing.T) {
 			return e.Type == history.Fail
 		}
 		o := full(1)
-		o.MovesOn = true
+		o.SwitchOnFailure = true
 		_, final := c.run(t, o, length)
 		require.Equal(t, test.missing, len(final.Missing()) > 0, name)
 	}

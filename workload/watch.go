@@ -162,9 +162,6 @@ func (g *watches) Ask(nodes []string) {
 	g.watchers.Ask(nodes)
 }
 
-// SetNodes is an alias for Ask. It overrides the method of Registers, which would not update the watchers.
-func (g *watches) SetNodes(nodes []string) { g.Ask(nodes) }
-
 // Completed implements Generator.
 func (g *watches) Completed(e history.Event) {
 	if e.F != history.Watch {

@@ -51,24 +51,13 @@ type Op struct {
 	Value   history.Value // the argument; nil for a read
 	Node    string        // the node to send the request to
 	Lease   bool          // a read that the leader may serve from its lease
-	// Here is true for a follower read.
-	//
-	// Deprecated: Use [Op.FollowerRead] and [Op.WithFollowerRead].
-	Here bool
+	// FollowerRead marks a read that Node serves itself, even if it is not the leader.
+	FollowerRead bool
 
 	Patient bool   // use a long timeout even if the usual one is short; see Timeout
 	Last    bool   // the process does nothing afterward, as if its client had crashed
 	Class   string // see history.Event.Class
 	Form    string // one of history.Event.Forms that the client should use; empty for any
-}
-
-// FollowerRead reports whether the operation is a read that Node serves itself, even if it is not the leader.
-func (o Op) FollowerRead() bool { return o.Here }
-
-// WithFollowerRead returns a copy of o whose FollowerRead method reports follower.
-func (o Op) WithFollowerRead(follower bool) Op {
-	o.Here = follower
-	return o
 }
 
 // WithLongTimeout returns a copy of o that has a long timeout even if the usual one is short. It sets Patient.

@@ -111,7 +111,7 @@ func checkTrimmed(j *objectCheck) {
 	}
 }
 
-func checkBankObject(j *objectCheck) { j.adopt(Bank(j.copies())) }
+func checkBankObject(j *objectCheck) { j.adopt(bank(j.copies(), conditions{})) }
 
 func checkVersions(automatic bool) func(*objectCheck) {
 	return func(j *objectCheck) { j.adopt(checkMultiVersion(j.copies(), conditions{autoCompacts: automatic})) }

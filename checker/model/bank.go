@@ -12,7 +12,7 @@ import (
 	"coup/history"
 )
 
-// Bank checks transactions that transfer money between accounts. Each transaction must consist of adds that sum to
+// bank checks transactions that transfer money between accounts. Each transaction must consist of adds that sum to
 // zero.
 //
 // A transaction that reads all accounts of a group that is connected by transfers must find the group's initial total.
@@ -21,9 +21,8 @@ import (
 //
 // Accounts start at 0, except in a history of history.Transfer operations, whose initial balances are inferred from the
 // reads.
-func Bank(ops []history.Op) record.Finding { return bank(ops, conditions{}) }
-
-// bank checks the accounts at an isolation level. An empty level means the strictest.
+//
+// It checks at the isolation level of c. An empty level means the strictest.
 func bank(ops []history.Op, c conditions) (finding record.Finding) {
 	ops, unknown := ofTransfers(ops)
 	group := make(map[history.Value]history.Value) // union-find parent of each account

@@ -47,6 +47,6 @@ func TestInitialValuesAreNotCounted(t *testing.T) {
 		kinds := WithInitialValues(ops, "registers", history.Int(0))
 		m, err := Find(model)
 		require.NoError(t, err)
-		require.Contains(t, CheckObjects(m, kinds, "").Summary, want)
+		require.Contains(t, Check(m, kinds, Guarantees{}).Summary, want)
 	}
 }

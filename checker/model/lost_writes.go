@@ -12,12 +12,9 @@ import (
 	"coup/history"
 )
 
-// DescribeLostWrites describes how many acknowledged elements are missing from the last read of each key, which nodes
-// acknowledged them, and when. It returns "" if none is missing. It only adds detail to a violation: the object checker
-// reports a single contradiction, which does not show the extent of the loss.
-func DescribeLostWrites(evidence record.Evidence) string { return LostWrites(evidence).Text }
-
-// LostWrites is like [DescribeLostWrites], but returns a reason. It has no anomaly if no element is missing.
+// LostWrites describes how many acknowledged elements are missing from the last read of each key, which nodes
+// acknowledged them, and when. The reason has no anomaly if none is missing. It only adds detail to a violation: the
+// object checker reports a single contradiction, which does not show the extent of the loss.
 func LostWrites(evidence record.Evidence) record.Reason {
 	last := make(map[string]*history.Op) // by key
 	for i := range evidence.Ops {

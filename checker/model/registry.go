@@ -180,21 +180,6 @@ func CheckRun(m Model, ops []history.Op, g Guarantees, evidence record.Evidence,
 	return m.check(ops, c)
 }
 
-// CheckObjects is like [Check], for a system that declares only an isolation level.
-//
-// Deprecated: Use Check.
-func CheckObjects(m Model, ops []history.Op, isolation string) record.Finding {
-	return Check(m, ops, Guarantees{Isolation: isolation})
-}
-
-// CheckRunObjects is like [CheckRun], for a system that declares only an isolation level.
-//
-// Deprecated: Use CheckRun.
-func CheckRunObjects(m Model, ops []history.Op, isolation string, evidence record.Evidence,
-	backgroundFaults bool) record.Finding {
-	return CheckRun(m, ops, Guarantees{Isolation: isolation}, evidence, backgroundFaults)
-}
-
 // Models returns all models, including those that workloads define.
 func Models() []Model {
 	all := slices.Clone(models)
@@ -378,8 +363,3 @@ func sharesRegisters(name string) bool {
 	}
 	return false
 }
-
-// CanJudge is the former name of CanCheck.
-//
-// Deprecated: Use CanCheck.
-func CanJudge(name string, ops []history.Op) error { return CanCheck(name, ops) }

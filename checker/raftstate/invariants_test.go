@@ -22,7 +22,7 @@ func rewound(o record.Observation) record.Observation {
 
 func reigned(o record.Observation, terms ...uint64) record.Observation {
 	for _, term := range terms {
-		o.Reigns = append(o.Reigns, record.Reign{Term: term, Over: true})
+		o.Reigns = append(o.Reigns, record.Leadership{Term: term, Over: true})
 	}
 	return o
 }

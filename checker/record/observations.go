@@ -74,11 +74,6 @@ type Leadership struct {
 	Over bool   `json:"over"`
 }
 
-// Reign is the former name of [Leadership].
-//
-// Deprecated: Use [Leadership].
-type Reign = Leadership
-
 // A LeaderSpan is a period in which a node stayed in one state: leader of one term, not the leader, or unresponsive.
 type LeaderSpan struct {
 	Node   string
@@ -107,13 +102,3 @@ func LeaderSpans(observations []Observation) (all []LeaderSpan) {
 	}
 	return all
 }
-
-// Standing is the former name of [LeaderSpan].
-//
-// Deprecated: Use [LeaderSpan].
-type Standing = LeaderSpan
-
-// Standings is the former name of [LeaderSpans].
-//
-// Deprecated: Use [LeaderSpans].
-func Standings(observations []Observation) []LeaderSpan { return LeaderSpans(observations) }

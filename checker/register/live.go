@@ -380,8 +380,3 @@ func (l *Live) Transactions() (txn.Result, error) {
 	}
 	return t.all.Check(), nil
 }
-
-// Judged is the former name of CheckedUntil.
-//
-// Deprecated: Use CheckedUntil.
-func (l *Live) Judged() time.Duration { return l.CheckedUntil() }

@@ -506,8 +506,3 @@ func (j *analysis) lost() {
 		}
 	})
 }
-
-// Judge is the former name of Check.
-//
-// Deprecated: Use Check.
-func (h *History) Judge() Result { return h.Check() }

@@ -26,6 +26,6 @@ func TestAnOvertakenSyncKeepsNewerData(t *testing.T) {
 	require.NoError(t, f.Sync())
 	left, lost := d.AfterPowerLoss(nil)
 	require.Equal(t, "ab", string(left.files()["log"]))
-	require.Len(t, lost.Files.All(), 1)
+	require.Len(t, lost.Files, 1)
 	require.Equal(t, "`log` has lost its last 1 byte", lost.Files[0].String())
 }

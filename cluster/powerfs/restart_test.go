@@ -105,7 +105,7 @@ func TestAPowerLossListsTheFilesThatItChanged(t *testing.T) {
 	var lost cluster.LostData
 	require.NoError(t, onServer(func() (err error) { lost, err = m.Lose(t.Context(), nil); return err }))
 	var reported []string
-	for _, f := range lost.Files.All() {
+	for _, f := range lost.Files {
 		reported = append(reported, f.String())
 	}
 	require.Equal(t, []string{"`new` no longer exists", "`replaced` has its earlier content again",

@@ -148,7 +148,7 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 			t.Paint(terminal.VerdictColor(string(r.Verdict)), fmt.Sprintf("%-12s", r.Verdict)), r.Name)
 	}
 	b.OnReplay = func(r batch.Replay) {
-		t.Printf("  %8s  %-12s  %s\n", "replay", r.Outcome, terminal.Shorten(format.Readable(r.Title), 100))
+		t.Printf("  %8s  %-12s  %s\n", "replay", r.Outcome, format.Shorten(format.Readable(r.Title), 100))
 		if r.Problem != "" {
 			t.Printf("%26s%s\n", "", t.Hanging(format.Readable(r.Problem), 26))
 		}

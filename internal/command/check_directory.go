@@ -42,7 +42,7 @@ func (a *app) checkDirectory(cmd *cobra.Command, dir string, options checker.Opt
 		}
 		why := ""
 		if len(report.Reasons) > 0 {
-			why = terminal.Shorten(report.Reasons[0].Text, 80)
+			why = format.Shorten(report.Reasons[0].Text, 80)
 		}
 		name, err := filepath.Rel(dir, path)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"coup/internal/command/terminal"
 	"coup/internal/command/testbed"
 	"coup/internal/run/runner"
+	"coup/systems"
 )
 
 // run executes a run and returns the exit code of its verdict. All validation happens before anything is started.
@@ -127,7 +128,7 @@ func (f *runFlags) play(cmd *cobra.Command, e testbed.Environment, t *terminal.T
 	}
 	conclusion, err := f.Conclude(stopCtx, killCtx, e, t)
 	if err != nil {
-		if _, ok := errors.AsType[*runner.OptionError](err); ok {
+		if _, ok := errors.AsType[*systems.OptionError](err); ok {
 			return cli.Usage(err)
 		}
 		return err

@@ -9,8 +9,8 @@ import (
 
 	"coup/internal/command/cli"
 	"coup/internal/command/testbed"
-	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/systems"
 	"coup/workload"
 )
 
@@ -57,7 +57,7 @@ func (f *runFlags) verify(cmd *cobra.Command) error {
 	}
 	f.strengthenVerify(cmd, e)
 	err = f.fit(cmd, e)
-	if option, is := errors.AsType[*runner.OptionError](err); is && option.Option == "faults" {
+	if option, is := errors.AsType[*systems.OptionError](err); is && option.Option == "faults" {
 		return cli.Usagef("verify cannot inject its required faults: %s. `coup run` skips the faults that are impossible",
 			option.Problem)
 	} else if err != nil {
@@ -83,7 +83,7 @@ func (f *runFlags) requireSkipped(e testbed.Environment) {
 // strengthenVerify turns on the checks that only raftnode processes allow: their action logs, and retries in sessions.
 func (f *runFlags) strengthenVerify(cmd *cobra.Command, e testbed.Environment) {
 	local := e.Name == testbed.Docker || e.Name == testbed.Namespaces
-	if traits := f.System.Traits(); !local || !traits.AdminAPI() || traits.Attached != nil {
+	if traits := f.System.Traits(); !local || !traits.AdminAPI || traits.Attached != nil {
 		return
 	}
 	if !cmd.Flags().Changed("action-log") {

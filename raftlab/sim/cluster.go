@@ -25,7 +25,8 @@ var (
 )
 
 // Cluster returns the world as a target for faults. The result implements cluster.Killer, Pauser, Partitioner,
-// Degrader, Watcher and Loser. Its methods may be called from actions passed to Inject, and between calls to Wait.
+// Degrader, ExitReporter and LossReporter. Its methods may be called from actions passed to Inject, and between calls
+// to Wait.
 func (w *World) Cluster() cluster.Cluster { return nodes{w} }
 
 func (c nodes) Environment() string { return "sim" }

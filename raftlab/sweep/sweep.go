@@ -14,6 +14,7 @@ import (
 	"coup/checker/record"
 	"coup/checker/register"
 	"coup/internal/campaign"
+	"coup/internal/judge"
 	"coup/internal/process"
 	"coup/internal/run/runner"
 	"coup/nemesis"
@@ -63,11 +64,11 @@ func Checks() []Check { return []Check{Invariants, Linearizability, Liveness} }
 func (c Check) counts(r record.Reason) bool {
 	switch c {
 	case Invariants:
-		return r.Checker == runner.NameInvariants
+		return r.Checker == judge.NameInvariants
 	case Linearizability:
 		return r.Checker == checker.NameLinearizability || r.Checker == checker.NameObjects
 	case Liveness:
-		return r.Checker == runner.NameLiveness || r.Verdict == record.Unavailable
+		return r.Checker == judge.NameLiveness || r.Verdict == record.Unavailable
 	}
 	return true
 }
@@ -359,13 +360,13 @@ func (o Options) foremost(reasons []record.Reason) (best record.Reason, failed b
 
 // inside reports whether r was detected by the simulator rather than in the clients' history.
 func inside(r record.Reason) bool {
-	return r.Checker == runner.NameInvariants || r.Checker == runner.NameLiveness || r.Checker == runner.NameProcesses
+	return r.Checker == judge.NameInvariants || r.Checker == judge.NameLiveness || r.Checker == runner.NameProcesses
 }
 
 // nameOf returns the most specific name of the check that produced r.
 func nameOf(r record.Reason, w World) string {
 	switch r.Checker {
-	case runner.NameInvariants, runner.NameLiveness:
+	case judge.NameInvariants, judge.NameLiveness:
 		if failure := w.Failure(); failure != nil {
 			return failure.Check
 		}

@@ -11,6 +11,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/internal/judge"
 	"coup/internal/run/runner"
 	"coup/internal/version"
 	"coup/nemesis"
@@ -226,20 +227,20 @@ func TestBlame(t *testing.T) {
 // violation.
 func TestForemost(t *testing.T) {
 	read := record.Reason{Verdict: record.Violation, Checker: checker.NameLinearizability}
-	inner := record.Reason{Verdict: record.Violation, Checker: runner.NameInvariants}
-	stuck := record.Reason{Verdict: record.Unavailable, Checker: runner.NameLiveness}
+	inner := record.Reason{Verdict: record.Violation, Checker: judge.NameInvariants}
+	stuck := record.Reason{Verdict: record.Unavailable, Checker: judge.NameLiveness}
 	hole := record.Reason{Verdict: record.Inconclusive, Checker: checker.NameCoverage}
 	for _, c := range []struct {
 		only    Check
 		reasons []record.Reason
 		want    string
 	}{
-		{"", []record.Reason{read, inner, stuck, hole}, runner.NameInvariants},
+		{"", []record.Reason{read, inner, stuck, hole}, judge.NameInvariants},
 		{"", []record.Reason{hole}, ""},
-		{"", []record.Reason{stuck, hole}, runner.NameLiveness},
+		{"", []record.Reason{stuck, hole}, judge.NameLiveness},
 		{Linearizability, []record.Reason{read, inner, stuck}, checker.NameLinearizability},
 		{Linearizability, []record.Reason{inner, stuck}, ""},
-		{Liveness, []record.Reason{read, stuck}, runner.NameLiveness},
+		{Liveness, []record.Reason{read, stuck}, judge.NameLiveness},
 		{Invariants, []record.Reason{read, stuck}, ""},
 	} {
 		best, failed := Options{Only: c.only}.foremost(c.reasons)

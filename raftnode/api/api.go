@@ -364,11 +364,6 @@ type Leadership struct {
 	Over bool   `json:"over"`
 }
 
-// Reign is an alias for Leadership.
-//
-// Deprecated: use Leadership.
-type Reign = Leadership
-
 // Health is the response to GET /healthz. Receiving it shows that the node's event loop is running.
 type Health struct {
 	ID          raft.NodeID `json:"id"`

@@ -117,8 +117,8 @@ func (s *System) OwnClient() string {
 // Arguments implements systems.OwnArguments.
 func (s *System) Arguments() []string { return s.Start }
 
-// Signs implements systems.System.
-func (s *System) Signs() systems.ExitPatterns {
+// ExitPatterns implements systems.System.
+func (s *System) ExitPatterns() systems.ExitPatterns {
 	signs := systems.CommonExitPatterns()
 	signs.Broken = append(slices.Clone(s.Broken), signs.Broken...)
 	return signs

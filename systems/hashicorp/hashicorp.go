@@ -162,7 +162,7 @@ func (c connection) Do(ctx context.Context, op workload.Op) history.Event {
 		method, body = http.MethodPut, written
 	}
 	a, err := c.lead(ctx, op.Node, method, path, body)
-	if err == nil && op.FollowerRead() && a.status == http.StatusOK {
+	if err == nil && op.FollowerRead && a.status == http.StatusOK {
 		// Read from the follower once it has reached the revision that the leader reported.
 		a, err = c.request(ctx, method, c.url(op.Node)+path+fmt.Sprintf("?after=%d", a.store), "")
 		a.node = op.Node

@@ -34,11 +34,11 @@ type Registers struct {
 // NewRegisters returns a system whose registers are all absent.
 func NewRegisters() *Registers { return &Registers{held: map[string]history.Value{}} }
 
-func (*Registers) Name() string                { return Name }
-func (*Registers) Traits() cluster.Traits      { return cluster.Traits{} }
-func (*Registers) Signs() systems.ExitPatterns { return systems.CommonExitPatterns() }
-func (r *Registers) Client() workload.Client   { return r }
-func (*Registers) Close()                      {}
+func (*Registers) Name() string                       { return Name }
+func (*Registers) Traits() cluster.Traits             { return cluster.Traits{} }
+func (*Registers) ExitPatterns() systems.ExitPatterns { return systems.CommonExitPatterns() }
+func (r *Registers) Client() workload.Client          { return r }
+func (*Registers) Close()                             {}
 func (r *Registers) Connect(systems.Settings, func() []cluster.Node) (systems.Connection, error) {
 	return r, nil
 }

@@ -26,7 +26,7 @@ func (l lists) Do(ctx context.Context, op workload.Op) history.Event {
 		return Complete(op, result, err)
 	}
 	list := l.nodes.Keys
-	if op.FollowerRead() {
+	if op.FollowerRead {
 		list = l.nodes.FollowerKeys
 	}
 	found, err := list(ctx, op.Node, client.Range{Prefix: op.Key + "/"}, maxElements)

@@ -46,7 +46,7 @@ func (System) Name() string { return Name }
 
 // Traits implements cluster.Software.
 func (System) Traits() cluster.Traits {
-	return cluster.Traits{Leader: true, Failpoints: true}.WithAdminAPI(true)
+	return cluster.Traits{Leader: true, Failpoints: true, AdminAPI: true}
 }
 
 // Faults implements systems.FaultProvider.
@@ -187,8 +187,8 @@ func (y System) Check(s systems.Settings) error {
 	return nil
 }
 
-// Signs implements systems.System.
-func (System) Signs() systems.ExitPatterns {
+// ExitPatterns implements systems.System.
+func (System) ExitPatterns() systems.ExitPatterns {
 	s := systems.CommonExitPatterns()
 	// No crash, partition or pause may cause these messages. The store refuses only requests that a correct node never
 	// makes. The space keeps the name of a directory from matching.

@@ -90,7 +90,7 @@ func (r registers) execute(ctx context.Context, op workload.Op) (client.Result, 
 		switch {
 		case op.Lease:
 			return r.nodes.LeaseRead(ctx, op.Node, op.Key)
-		case op.FollowerRead():
+		case op.FollowerRead:
 			return r.nodes.FollowerRead(ctx, op.Node, op.Key)
 		}
 		return r.nodes.Read(ctx, op.Node, op.Key)

@@ -173,7 +173,7 @@ func TestSessionRetriesRespectTheDeadline(t *testing.T) {
 
 // Catches reads that go to the leader although the queried node should serve them.
 func TestFollowerReads(t *testing.T) {
-	for _, op := range []workload.Op{workload.Op{F: history.Read, Key: "k", Node: "n1"}.WithFollowerRead(true),
+	for _, op := range []workload.Op{workload.Op{F: history.Read, Key: "k", Node: "n1", FollowerRead: true},
 		{F: history.Read, Key: "k", Node: "n1", Lease: true}} {
 		node := &script{lines: []line{{status: 200, body: api.Answer{Key: "k", Value: "8", Revision: 12, Term: 3,
 			Node: "n1", Lease: op.Lease}}}}

@@ -19,13 +19,13 @@ func (c transactions) Do(ctx context.Context, op workload.Op) history.Event {
 		return Complete(op, client.Result{}, err)
 	}
 	var conditions []api.Condition
-	if !t.Writes && !op.FollowerRead() {
+	if !t.Writes && !op.FollowerRead {
 		return c.readOnly(ctx, op, t)
 	}
 	result := client.Result{Node: op.Node}
 	for _, key := range t.Keys {
 		read := c.nodes.Read
-		if op.FollowerRead() {
+		if op.FollowerRead {
 			read = c.nodes.FollowerRead
 		}
 		held, err := read(ctx, op.Node, key)

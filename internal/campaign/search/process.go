@@ -67,7 +67,7 @@ type childResult struct {
 	Omitted          map[int]int
 	Dir              string
 	Unwritten, Error string
-	InvalidOption    *runner.OptionError // set if that is the kind of Error
+	InvalidOption    *systems.OptionError // set if that is the kind of Error
 }
 
 // Run implements [Search.Run]. The cluster that leads has all CPUs and prints its messages at once, as a single run
@@ -186,7 +186,7 @@ func (a Assignment) Run(ctx, killCtx context.Context, s runner.Setup, stdout io.
 	}
 	if err != nil {
 		o.Error = err.Error()
-		o.InvalidOption, _ = errors.AsType[*runner.OptionError](err)
+		o.InvalidOption, _ = errors.AsType[*systems.OptionError](err)
 	}
 	if c.Unwritten != nil {
 		o.Unwritten = c.Unwritten.Error()

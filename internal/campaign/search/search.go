@@ -24,6 +24,7 @@ import (
 	"coup/internal/judge/clusters"
 	"coup/internal/judge/failure"
 	"coup/internal/run/runner"
+	"coup/systems"
 )
 
 // A Search is a run of several clusters.
@@ -257,7 +258,7 @@ func (g *searching) finish(a *attempt, c Cluster, err error) {
 	if a.ended = true; a.Role == clusters.Planned {
 		g.dismissAll()
 	}
-	_, invalid := errors.AsType[*runner.OptionError](err)
+	_, invalid := errors.AsType[*systems.OptionError](err)
 	if err != nil && len(g.attempts) == 1 && !g.Grows || invalid && a.Number <= g.Workers {
 		g.err = err
 		for _, other := range g.attempts {

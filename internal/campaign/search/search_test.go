@@ -64,7 +64,7 @@ func (w *world) run(_, _ context.Context, s runner.Setup, _ Member) (runner.Conc
 	}
 	failure.Label(r.DistinctFailures, s.KnownFailures())
 	if w.now = w.now.Add(took); len(w.setups) == w.images {
-		r.Scope = &record.Scope{CrashImages: &checker.CrashImages{Took: s.Images.Owed}}
+		r.Scope = &record.Scope{CrashImages: &record.CrashImages{Took: s.Images.Owed}}
 	}
 	return runner.Conclusion{Report: r, Dir: s.Options.Results + "/runs/run/cluster"}, nil
 }

@@ -22,6 +22,7 @@ import (
 	"coup/internal/run/runner"
 	"coup/internal/spec"
 	"coup/nemesis"
+	"coup/systems"
 	"coup/systems/inprocess"
 )
 
@@ -197,7 +198,7 @@ func TestMain(m *testing.M) {
 					panic("boom")
 				}
 				if os.Args[2] == "refuse" {
-					return runner.Conclusion{}, &runner.OptionError{Option: "nodes", Problem: "too many"}
+					return runner.Conclusion{}, &systems.OptionError{Option: "nodes", Problem: "too many"}
 				}
 				c := crashing(s)
 				c.Report.Reasons = append(c.Report.Reasons, record.Reason{Verdict: record.Violation, More: 2,
@@ -241,7 +242,7 @@ func TestAClusterInAProcessOfItsOwn(t *testing.T) {
 	search := withWorkers(t, refuse.Run)
 	search.Setup.Skipped = s.Skipped
 	_, err = search.Do(t.Context(), t.Context())
-	require.Equal(t, &runner.OptionError{Option: "nodes", Problem: "too many"}, err, "a usage error, not a verdict")
+	require.Equal(t, &systems.OptionError{Option: "nodes", Problem: "too many"}, err, "a usage error, not a verdict")
 
 	_, err = run("die")
 	require.ErrorContains(t, err, "exit code 2")

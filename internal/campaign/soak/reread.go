@@ -81,7 +81,7 @@ type lastReads struct {
 func (g *lastReads) Next(now time.Duration) workload.Next {
 	next := g.Final.Next(now)
 	if next.Kind == workload.Invoke {
-		g.here[next.Op.Process] = next.Op.FollowerRead()
+		g.here[next.Op.Process] = next.Op.FollowerRead
 	}
 	return next
 }

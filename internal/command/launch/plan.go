@@ -50,7 +50,7 @@ func (r *Run) SpellFaults(selection, environment string) string {
 	all, without := Spell(r.Selected, r.Options.Trouble), selection
 	for _, l := range r.Skipped {
 		never := l.Fault.Minimum > r.Options.Nodes || environment == testbed.Simulator ||
-			l.Fault.Systems != "" && !r.System.Traits().AdminAPI()
+			l.Fault.Systems != "" && !r.System.Traits().AdminAPI
 		if !never || r.didNotFit(l) {
 			without += ",-" + l.Fault.Name
 		}

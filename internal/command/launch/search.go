@@ -75,7 +75,7 @@ func (r *Run) Search(stopCtx, killCtx context.Context, e testbed.Environment, s 
 	}
 	result, err := s.Do(stopCtx, killCtx)
 	_ = web.WriteIndex(r.Options.Results) // the run's own report already covers write errors
-	if _, ok := errors.AsType[*runner.OptionError](err); ok {
+	if _, ok := errors.AsType[*systems.OptionError](err); ok {
 		return result, usage.Wrap(err)
 	}
 	return result, err

@@ -1,7 +1,7 @@
 package terminal
 
 import (
-	"coup/checker"
+	"coup/checker/stats"
 	"coup/internal/format"
 	"coup/internal/results/report"
 )
@@ -10,7 +10,7 @@ import (
 const mostFailovers = 12
 
 // failovers prints the table of a run on endpoints.
-func (t *Terminal) failovers(all []checker.Failover) {
+func (t *Terminal) failovers(all []stats.Failover) {
 	if len(all) == 0 {
 		return
 	}

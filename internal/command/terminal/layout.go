@@ -88,7 +88,7 @@ func (t *Terminal) List(rows [][]string) {
 	for i, row := range Align(rows, len(rows[0])) {
 		line := strings.TrimRight(strings.Join(row, "  "), " ")
 		if t.Live { // otherwise a program may be reading the output
-			line = Shorten(line, max(60, t.Width()))
+			line = format.Shorten(line, max(60, t.Width()))
 		}
 		if i == 0 {
 			line = t.Paint(Dim, line)
@@ -96,6 +96,3 @@ func (t *Terminal) List(rows [][]string) {
 		t.Printf("%s\n", line)
 	}
 }
-
-// Shorten calls [format.Shorten].
-func Shorten(text string, width int) string { return format.Shorten(text, width) }

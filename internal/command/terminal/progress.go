@@ -34,7 +34,7 @@ func (t *Terminal) Step(s runner.Step) {
 	case runner.StepFailed:
 		t.step = ""
 		if t.Brief { // the verdict has the details
-			text = Shorten(format.OneLine(text), stepColumn)
+			text = format.Shorten(format.OneLine(text), stepColumn)
 		}
 		t.line(t.Paint(Red, "✗"), text, format.Seconds(s.Took))
 	}

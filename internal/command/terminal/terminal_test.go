@@ -12,6 +12,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/internal/format"
 	"coup/internal/run/runner"
 )
 
@@ -40,7 +41,7 @@ func TestWords(t *testing.T) {
 	require.Equal(t, "1 ok  0 fail  0 info  0/s  no leader", ProgressLine(runner.Progress{OK: 1}))
 	require.Equal(t, "1 ok  0 fail  0 info  0/s", ProgressLine(runner.Progress{OK: 1, Unsaid: true}))
 	require.Equal(t, "1:05", clock(64001*time.Millisecond))
-	require.Equal(t, "ab…", Shorten("abcdef", 3))
+	require.Equal(t, "ab…", format.Shorten("abcdef", 3))
 	require.Equal(t, []string{"a bb", "longword", "c"}, wrap("a bb longword c", 5))
 }
 

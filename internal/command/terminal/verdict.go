@@ -13,6 +13,7 @@ import (
 	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/internal/format"
+	"coup/internal/judge"
 	"coup/internal/results/answers"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
@@ -365,7 +366,7 @@ func foremost(reasons []record.Reason) []record.Reason {
 
 func order(r record.Reason) int {
 	switch r.Checker {
-	case runner.NameInvariants, runner.NameLiveness, runner.NameProcesses, runner.NameRun:
+	case judge.NameInvariants, judge.NameLiveness, runner.NameProcesses, runner.NameRun:
 		return 0
 	case checker.NameCoverage:
 		return 2

@@ -152,7 +152,7 @@ func (f *fault) destroyedFileIn(line, node string) string {
 	if f.lost[node] == nil {
 		return ""
 	}
-	for _, file := range f.lost[node].Files.All() {
+	for _, file := range f.lost[node].Files {
 		lostOnlyUnsynced := file.Outcome == cluster.FileTruncated || file.Outcome == cluster.FileReverted ||
 			file.Outcome == cluster.FileZeroed
 		if !lostOnlyUnsynced && mentionsFile(line, file.Path) {

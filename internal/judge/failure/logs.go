@@ -171,7 +171,7 @@ func (f *fault) weight(line logLine) (weight int) {
 
 func (f *fault) namesLostFile(line logLine) bool {
 	lost := f.lost[line.node]
-	return lost != nil && slices.ContainsFunc(lost.Files.All(), func(file cluster.LostFile) bool {
+	return lost != nil && slices.ContainsFunc(lost.Files, func(file cluster.LostFile) bool {
 		return mentionsFile(line.text, file.Path)
 	})
 }

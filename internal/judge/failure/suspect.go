@@ -175,7 +175,7 @@ func (f *fault) lostFiles(node string, s *symptom) (files []cluster.LostFile, me
 		return nil, 0
 	}
 	evidence := strings.Join(s.logged(), "\n")
-	for _, file := range f.lost[node].Files.All() {
+	for _, file := range f.lost[node].Files {
 		if s.role == crash && mentionsFile(evidence, file.Path) {
 			files, mentioned = slices.Insert(files, mentioned, file), mentioned+1
 		} else {

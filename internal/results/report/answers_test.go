@@ -37,7 +37,7 @@ func passOf(n int) checker.Report {
 		r.Scope.Skipped = append(r.Scope.Skipped, record.SkippedFault{Fault: fmt.Sprint("other-", i), Reason: fmt.Sprint("no ", i)})
 		r.Scope.Note(fmt.Sprintf("This is note %d.", i))
 		r.Checkers = append(r.Checkers, checker.Result{Name: fmt.Sprint("check-", i), Verdict: record.Pass})
-		r.Failovers = append(r.Failovers, checker.Failover{At: time.Duration(i) * time.Second})
+		r.Failovers = append(r.Failovers, stats.Failover{At: time.Duration(i) * time.Second})
 		r.Coverage.Rows = append(r.Coverage.Rows, progress.CoverageRow{Fault: fmt.Sprint("fault-", i)})
 	}
 	return r

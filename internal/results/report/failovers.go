@@ -5,14 +5,13 @@ import (
 	"fmt"
 	"strings"
 
-	"coup/checker"
 	"coup/checker/record"
 	"coup/checker/stats"
 	"coup/internal/format"
 )
 
 // Failovers returns the table of the failovers of a run on endpoints, or nil if it saw none.
-func Failovers(all []checker.Failover) [][]string {
+func Failovers(all []stats.Failover) [][]string {
 	if len(all) == 0 {
 		return nil
 	}
@@ -30,7 +29,7 @@ func Failovers(all []checker.Failover) [][]string {
 	return rows
 }
 
-func lostCommits(f checker.Failover) string {
+func lostCommits(f stats.Failover) string {
 	count := format.Count(f.Lost)
 	if f.Lost > 1 {
 		count += fmt.Sprintf(" in %s", format.Latency(f.LostSpan))

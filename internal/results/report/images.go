@@ -3,12 +3,12 @@ package report
 import (
 	"fmt"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/internal/format"
 )
 
 // imageLines describes the crash images of a run.
-func imageLines(c *checker.CrashImages, brief bool) []ScopeLine {
+func imageLines(c *record.CrashImages, brief bool) []ScopeLine {
 	if c == nil {
 		return nil
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster/crashpoint"
 	"coup/cluster/disktrace"
 )
@@ -35,9 +35,9 @@ func TestTrialsBeginWhileCPUsAreIdle(t *testing.T) {
 }
 
 func TestATrialThatOthersMayHaveSlowedIsNeitherCheckedNorFailed(t *testing.T) {
-	finish := func(change func(*trial)) checker.CrashImages {
+	finish := func(change func(*trial)) record.CrashImages {
 		e := &explorer{symptoms: map[string]*symptom{}, shared: new(worker)}
-		e.Coverage, e.Progress = new(crashpoint.Coverage), func(checker.CrashImages, string) {}
+		e.Coverage, e.Progress = new(crashpoint.Coverage), func(record.CrashImages, string) {}
 		s := &state{point: point{source: &source{trace: new(disktrace.Trace)}, name: "fsync log"}, class: new(class)}
 		done := &trial{state: s, whole: true, complete: true, finished: true, worker: new(worker)}
 		if change(done); done.problem != nil { // another image has confirmed the symptom

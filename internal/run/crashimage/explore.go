@@ -76,7 +76,7 @@ type Setup struct {
 	// Stalled returns the total time for which this process has been stalled. Any goroutine may call it.
 	Stalled func() time.Duration
 	// Progress and Confirmed are called on the goroutine of Explore. Confirmed reports whether to stop.
-	Progress  func(counts checker.CrashImages, activity string)
+	Progress  func(counts record.CrashImages, activity string)
 	Confirmed func(checker.Failure) (stop bool)
 }
 
@@ -89,7 +89,7 @@ type Failure struct {
 
 // A Result is the outcome of Explore.
 type Result struct {
-	Counts   checker.CrashImages
+	Counts   record.CrashImages
 	Failures []Failure
 	Suspects []imagetrial.Suspect // the first with each kind of outcome
 	Notes    []string             // limits that were reached, in complete sentences

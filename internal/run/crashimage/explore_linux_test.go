@@ -52,7 +52,7 @@ func (u unwatched) Process(l cluster.Launch) (cluster.Process, error) {
 
 // exploreStore records a store while a client writes to it, without any fault. It then explores the images until a
 // failure is confirmed, or the counts are enough.
-func exploreStore(t *testing.T, behavior string, nodes int, enough func(checker.CrashImages) bool,
+func exploreStore(t *testing.T, behavior string, nodes int, enough func(record.CrashImages) bool,
 	changes ...func(*Setup)) (Result, string) {
 	behavior, isUnwatched := strings.CutPrefix(behavior, "unwatched-")
 	dir, store := t.TempDir(), newStore(behavior, t.TempDir())
@@ -96,7 +96,7 @@ func exploreStore(t *testing.T, behavior string, nodes int, enough func(checker.
 	s.Ops, err = history.Ops(events)
 	require.NoError(t, err)
 	var e *explorer
-	s.Environment, s.Progress = c.(disktrace.Environment), func(counts checker.CrashImages, activity string) {
+	s.Environment, s.Progress = c.(disktrace.Environment), func(counts record.CrashImages, activity string) {
 		switch {
 		case activity != "" || enough == nil || !enough(counts):
 		case e.crew.trials > 0:
@@ -117,7 +117,7 @@ func TestImagesInNamespaces(t *testing.T) {
 		t.Skip("needs namespaces, FUSE and free space")
 	}
 	t.Run("a correct store", func(t *testing.T) {
-		r, _ := exploreStore(t, "correct", 1, func(c checker.CrashImages) bool {
+		r, _ := exploreStore(t, "correct", 1, func(c record.CrashImages) bool {
 			return c.WithData >= 20 && c.InRecovery > 0 && c.Skipped > 0 && c.CheckedClasses == c.Classes
 		})
 		require.Empty(t, r.Failures)
@@ -155,7 +155,7 @@ func TestImagesInNamespaces(t *testing.T) {
 		require.Len(t, r.Failures, 1, r.Notes)
 	})
 	t.Run("damage that the failure of the run has left", func(t *testing.T) {
-		r, _ := exploreStore(t, "poisoned", 1, func(c checker.CrashImages) bool { return c.Unconfirmed > 0 },
+		r, _ := exploreStore(t, "poisoned", 1, func(c record.CrashImages) bool { return c.Unconfirmed > 0 },
 			func(s *Setup) {
 				// While the damage is being done or repaired, a power loss may show it although a mere kill does not.
 				during := func(op history.Op) record.Span { return record.Span{From: op.Invoke, To: op.Return} }
@@ -233,7 +233,7 @@ func TestImagesInNamespaces(t *testing.T) {
 	}
 	t.Run("whole clusters at once", func(t *testing.T) {
 		var sandboxes watchedSandboxes
-		r, _ := exploreStore(t, "correct", 3, func(c checker.CrashImages) bool { return c.WithData >= 10 },
+		r, _ := exploreStore(t, "correct", 3, func(c record.CrashImages) bool { return c.WithData >= 10 },
 			sandboxes.watch, func(s *Setup) { s.Watch = time.Second })
 		require.Empty(t, r.Failures)
 		require.Zero(t, r.Counts.Unconfirmed, r.Counts.Suspects)
@@ -250,7 +250,7 @@ func TestImagesInNamespaces(t *testing.T) {
 	})
 	t.Run("a cluster that only works in the network of the run", func(t *testing.T) {
 		sandboxes := watchedSandboxes{unreachable: true}
-		r, _ := exploreStore(t, "correct", 2, func(c checker.CrashImages) bool { return c.WithData >= 3 },
+		r, _ := exploreStore(t, "correct", 2, func(c record.CrashImages) bool { return c.WithData >= 3 },
 			sandboxes.watch)
 		require.Empty(t, r.Failures)
 		require.Zero(t, r.Counts.Unconfirmed, r.Counts.Suspects)
@@ -280,7 +280,7 @@ func TestImagesInNamespaces(t *testing.T) {
 		require.Len(t, r.Failures, 1, r.Notes)
 	})
 	t.Run("a node that exits without its peer", func(t *testing.T) {
-		r, _ := exploreStore(t, "impatient", 2, func(c checker.CrashImages) bool {
+		r, _ := exploreStore(t, "impatient", 2, func(c record.CrashImages) bool {
 			return c.WithData > 0 && c.PartlyChecked > c.Classes
 		})
 		require.Empty(t, r.Failures)
@@ -291,7 +291,7 @@ func TestImagesInNamespaces(t *testing.T) {
 	})
 	// Images of the first start come last, so a slow machine may not reach those of n2 among all others.
 	t.Run("the judge dismisses such an exit", func(t *testing.T) {
-		r, _ := exploreStore(t, "impatient", 2, func(c checker.CrashImages) bool { return len(c.Suspects) > 0 },
+		r, _ := exploreStore(t, "impatient", 2, func(c record.CrashImages) bool { return len(c.Suspects) > 0 },
 			func(s *Setup) { s.Only = []string{"create joined", "fsync log"} })
 		require.Empty(t, r.Failures)
 		require.Zero(t, r.Counts.Unconfirmed, r.Counts.Suspects)

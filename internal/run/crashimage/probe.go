@@ -136,7 +136,7 @@ func (p *probe) read(ctx context.Context, reads workload.Final, node string) boo
 			continue
 		}
 		op := next.Op
-		if node != "" && !op.FollowerRead() {
+		if node != "" && !op.FollowerRead {
 			op.Node = node
 		}
 		if consumes(op.F) {

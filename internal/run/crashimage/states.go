@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"coup/checker"
+	"coup/checker/record"
 	"coup/cluster/crashpoint"
 	"coup/cluster/disktrace"
 )
@@ -91,7 +91,7 @@ func laneIndex(whole bool) int {
 }
 
 // count sets the numbers of classes. Some may have been merged since they were added.
-func (p *pool) count(coverage *crashpoint.Coverage, counts *checker.CrashImages) {
+func (p *pool) count(coverage *crashpoint.Coverage, counts *record.CrashImages) {
 	checked, partly := map[string]bool{}, map[string]bool{}
 	for _, c := range p.classes {
 		if name := coverage.ClassOf(c.name); !coverage.IsDiscarded(name) {

@@ -88,7 +88,7 @@ func (t *targets) begin(scope Scope) {
 }
 
 func (t *targets) add(request workload.Op, op *history.Op, key string) {
-	share, recovered := t.shares.Add(op, key, request.FollowerRead())
+	share, recovered := t.shares.Add(op, key, request.FollowerRead)
 	if share == nil {
 		return
 	}

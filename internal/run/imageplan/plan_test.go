@@ -32,7 +32,7 @@ func TestTimeThatImagesDoNotUseGoesBackToLiveCrashes(t *testing.T) {
 		"exhausted": {budget / 4, budget * 3 / 4, true}, "worthwhile": {budget - time.Second, 0, true},
 	} {
 		run, scope := runOf(t, "crash-point", 3*time.Minute), new(record.Scope)
-		images := crashimage.Result{Counts: checker.CrashImages{Took: c.took}, Worthwhile: c.worthwhile}
+		images := crashimage.Result{Counts: record.CrashImages{Took: c.took}, Worthwhile: c.worthwhile}
 		h := New(run).HandOver(images, budget, scope)
 		require.False(t, h.Follows(record.Violation), name)
 		require.Equal(t, c.live > 0, h.Follows(record.Pass), name)

@@ -29,7 +29,7 @@ const supervisedDuration = 5 * time.Minute
 // is shorter than the default, it must also test the essentials. The other faults are injected as time allows.
 func (p *Plan) adapt(r Request) error {
 	if err := schedule.CheckStrategies(systems.Strategies(r.System), systems.Faults(r.System)); err != nil {
-		return &runner.OptionError{Option: "system", Problem: err.Error()}
+		return &systems.OptionError{Option: "system", Problem: err.Error()}
 	}
 	o, failover := &p.Options, r.System.Traits().Failover
 	p.skip(r.Selection, func(f nemesis.Fault) error {

@@ -61,7 +61,7 @@ func (e *PowerLossError) Error() string {
 // Unwrap returns the cause.
 func (e *PowerLossError) Unwrap() error { return e.Cause }
 
-// Make plans a run. An error is a *PowerLossError or a *runner.OptionError.
+// Make plans a run. An error is a *PowerLossError or a *systems.OptionError.
 func Make(r Request) (Plan, error) {
 	p := Plan{Options: r.Options}
 	if err := p.fitPowerLoss(r); err != nil {
@@ -94,7 +94,7 @@ func (p *Plan) fitPowerLoss(r Request) error {
 	if m, ok := r.Cluster.(cluster.MachineBreaker); ok && m.ByMachine(cluster.Disk) == nil {
 		p.Options.FileSystem = cmp.Or(p.Options.FileSystem, r.System.Traits().FileSystem)
 	} else if p.Options.PosixNames || p.Options.FileSystem == cluster.XFS {
-		return &runner.OptionError{Option: "lose-unsynced", Problem: cmp.Or(p.Options.FileSystem, "posix") +
+		return &systems.OptionError{Option: "lose-unsynced", Problem: cmp.Or(p.Options.FileSystem, "posix") +
 			" is not supported by these disks: use true, --env netns, or --disk-helper with containers"}
 	}
 	if p.Options.LoseUnsynced && impossible != nil {
@@ -108,25 +108,25 @@ func (p *Plan) fitPowerLoss(r Request) error {
 // fitFaults selects the faults that the cluster supports, and fits the run's timing to them.
 func (p *Plan) fitFaults(r Request) (err error) {
 	if err := systems.CheckMaintenance(r.System); err != nil {
-		return &runner.OptionError{Option: "system", Problem: err.Error()}
+		return &systems.OptionError{Option: "system", Problem: err.Error()}
 	}
 	onRequest := r.Chosen.Soak || r.System.Traits().Preexisting()
 	if r.Selection, err = r.Selection.FitMaintenance(cmp.Or(p.Options.Workload, workload.Default), onRequest); err != nil {
-		return &runner.OptionError{Option: "faults", Problem: err.Error()}
+		return &systems.OptionError{Option: "faults", Problem: err.Error()}
 	}
 	if err := checkCombinedOperation(r); err != nil {
-		return &runner.OptionError{Option: "faults", Problem: err.Error()}
+		return &systems.OptionError{Option: "faults", Problem: err.Error()}
 	}
 	// Nobody knows in advance how long a user's command and the recovery from it will take.
 	commands := r.System.Traits().Endpoints() != nil && len(r.Selection.Faults()) > 0
 	adaptive := r.Selection.Adaptive() ||
 		(r.Selection.OnlySearches() || r.Selection.OnlyMaintains() || commands) && r.Chosen.FixedTiming == ""
 	if option := r.Chosen.FixedTiming; adaptive && option != "" {
-		return &runner.OptionError{Option: option, Problem: fmt.Sprintf(
+		return &systems.OptionError{Option: option, Problem: fmt.Sprintf(
 			"the group %s times its faults adaptively: omit --%s, or use --faults all", nemesis.Default, option)}
 	}
 	if p.Faults, p.Skipped, err = r.Selection.On(r.Cluster); err != nil {
-		return &runner.OptionError{Option: "faults", Problem: err.Error()}
+		return &systems.OptionError{Option: "faults", Problem: err.Error()}
 	}
 	p.skip(r.Selection, p.Options.Excludes) // Validate rejects such a fault if it was named
 	if adaptive {

@@ -23,7 +23,7 @@ const NameProcesses = checker.NameProcesses
 // exitRules returns what the judge of exits needs to know about the system. Simulated nodes have no patterns.
 func (s Setup) exitRules() exits.Rules {
 	t := traits(s.System)
-	rules := exits.Rules{Leadership: s.Options.MaxReign, MaxClockOffset: t.MaxClockOffset, NoClockGuard: t.AdminAPI(),
+	rules := exits.Rules{Leadership: s.Options.MaxReign, MaxClockOffset: t.MaxClockOffset, NoClockGuard: t.AdminAPI,
 		Start: t.Start, ParentRestartTime: t.ParentRestartTime()}
 	rules.QuorumLossExit = t.QuorumLossExit
 	rules.ExpectedErrors = t.ExpectedErrors

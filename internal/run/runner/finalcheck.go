@@ -95,7 +95,7 @@ func (l *loop) awaitCatchUp(load workload.Load) obligation {
 		}
 		return owed
 	}, func(_ obligation, limit deadline) {
-		if now := l.world.Now(); now >= nudged+nudgeEvery && l.lacks(disagreement).none() && !l.traits.AdminAPI() {
+		if now := l.world.Now(); now >= nudged+nudgeEvery && l.lacks(disagreement).none() && !l.traits.AdminAPI {
 			l.drive(load, now+pollInterval)
 			l.drain()
 			nudged = l.world.Now()

@@ -163,7 +163,7 @@ func (r *running) crashImages(ctx context.Context) {
 	setup.LiveRate = r.images.LiveRate(r.images.events, l.timeline, window)
 	r.info.Scope.Note(window.Notes()...)
 	var drawn, noted time.Duration
-	setup.Stalled, setup.Progress = stalls.Stalled, func(c checker.CrashImages, activity string) {
+	setup.Stalled, setup.Progress = stalls.Stalled, func(c record.CrashImages, activity string) {
 		if activity != "" || c.Took >= drawn+progressEvery {
 			drawn = c.Took
 			r.Observer.Step(Step{Name: step, Detail: imageProgress(c, activity, setup.Budget), State: StepUnderWay})
@@ -197,7 +197,7 @@ func (r *running) crashImages(ctx context.Context) {
 	r.Observer.Step(Step{Name: step, Detail: imageProgress(result.Counts, "", 0), State: state, Took: result.Counts.Took})
 }
 
-func imageProgress(c checker.CrashImages, activity string, budget time.Duration) string {
+func imageProgress(c record.CrashImages, activity string, budget time.Duration) string {
 	text := fmt.Sprintf("%s checked, %s partly, %d of %d classes", format.Count(c.Checked+c.Failed),
 		format.Count(c.PartlyChecked), c.CheckedClasses+c.PartlyCheckedClasses, c.Classes)
 	if activity != "" {

@@ -154,9 +154,6 @@ func Defaults() Options {
 	}
 }
 
-// An OptionError reports an invalid option value.
-type OptionError = systems.OptionError
-
 // Model returns the name of the model that package checker checks the workload against.
 func (o Options) Model() string {
 	load, err := workload.Find(o.Workload)
@@ -215,10 +212,10 @@ const (
 	maxValueSize   = 500_000 // a compare-and-set sends two values in a request of at most 1 MiB
 )
 
-// Validate returns an *OptionError if the options are invalid, or describe a run that could prove nothing.
+// Validate returns an *systems.OptionError if the options are invalid, or describe a run that could prove nothing.
 func (o Options) Validate(faults []nemesis.Fault) error {
 	refuse := func(option, format string, args ...any) error {
-		return &OptionError{Option: option, Problem: fmt.Sprintf(format, args...)}
+		return &systems.OptionError{Option: option, Problem: fmt.Sprintf(format, args...)}
 	}
 	_, noWorkload := workload.Find(o.Workload)
 	_, noLevel := txn.FindLevel(o.Isolation)
@@ -322,14 +319,14 @@ func validName(name string) bool {
 }
 
 // Writable checks that runs can be stored in the results directory, and creates it if it is missing. The error is an
-// *OptionError.
+// *systems.OptionError.
 func (o Options) Writable() error {
 	if err := os.MkdirAll(o.Results, 0o755); err != nil {
-		return &OptionError{Option: "results", Problem: fmt.Sprintf("cannot create the results directory: %v", err)}
+		return &systems.OptionError{Option: "results", Problem: fmt.Sprintf("cannot create the results directory: %v", err)}
 	}
 	probe, err := os.CreateTemp(o.Results, ".writable-*")
 	if err != nil {
-		return &OptionError{Option: "results", Problem: fmt.Sprintf("cannot write to it: %v", err)}
+		return &systems.OptionError{Option: "results", Problem: fmt.Sprintf("cannot write to it: %v", err)}
 	}
 	return errors.Join(probe.Close(), os.Remove(probe.Name()))
 }

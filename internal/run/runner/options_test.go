@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/nemesis"
+	"coup/systems"
 )
 
 // Catches a value that would start a run which cannot work or proves nothing, and an error that names the wrong option.
@@ -66,7 +67,7 @@ func TestValidate(t *testing.T) {
 				require.NoError(t, err)
 				return
 			}
-			var refused *OptionError
+			var refused *systems.OptionError
 			require.ErrorAs(t, err, &refused)
 			require.Equal(t, test.option, refused.Option)
 			require.NotContains(t, err.Error(), "\n")
@@ -98,7 +99,7 @@ func TestWritable(t *testing.T) {
 
 	o.Results = filepath.Join(dir, "file")
 	require.NoError(t, os.WriteFile(o.Results, nil, 0o644))
-	var refused *OptionError
+	var refused *systems.OptionError
 	require.ErrorAs(t, o.Writable(), &refused)
 	require.Equal(t, "results", refused.Option)
 }

@@ -121,7 +121,7 @@ func (l *loop) warmUp() workload.Load {
 		LeaseReads: o.leaseReads(), LocalReads: o.followerReads(), Scans: l.traits.Scans, Capabilities: l.capabilities,
 		Varied: o.Mix == FullMix, ValueSize: o.variedSizes(l.capabilities, l.traits), Readers: o.readers(),
 		MaxWait: l.traits.Failover, SmallColdValues: o.SmallColdValues,
-		SwitchOnFailure: !l.traits.AdminAPI(), // keeps the simulator's seeds reproducible; it runs only raftnode
+		SwitchOnFailure: !l.traits.AdminAPI, // keeps the simulator's seeds reproducible; it runs only raftnode
 	})
 	l.notifier.listener, _ = g.(workload.Listener)
 	if sessions := o.guarantee(); sessions.MonotonicReads || sessions.ReadYourWrites {

@@ -92,7 +92,7 @@ func (l *loop) agreement(catchUp bool) func() shortfall {
 		return func() shortfall { return l.lacks(c.take) }
 	}
 	c.target = catchup.Target(l.monitor.committed)
-	if l.traits.AdminAPI() { // its revisions are indexes
+	if l.traits.AdminAPI { // its revisions are indexes
 		c.target.Raise(l.successes.revision, 0)
 	}
 	return func() shortfall { return c.take(l.round.Nodes) }

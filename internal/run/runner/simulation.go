@@ -34,12 +34,6 @@ type Failure struct {
 	At    time.Duration // since the run began
 }
 
-// The checkers that report the failures of a Simulation.
-const (
-	NameInvariants = judge.NameInvariants
-	NameLiveness   = judge.NameLiveness
-)
-
 func (f Failure) reason() record.Reason { return judge.SimulatorCheck(f.Check, f.Text, f.At) }
 
 // settle replaces the wait for health.CatchUp in a Simulation, because the background faults must be stopped, and

@@ -11,6 +11,7 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/cluster"
+	"coup/internal/judge"
 	"coup/nemesis"
 )
 
@@ -63,10 +64,10 @@ func TestASimulationFailureIsInTheVerdict(t *testing.T) {
 		verdict record.Verdict
 		checker string
 	}{
-		{"I7", record.Violation, NameInvariants},
-		{"L1", record.Unavailable, NameLiveness},
-		{"L2", record.Unavailable, NameLiveness},
-		{"L3", record.Violation, NameLiveness},
+		{"I7", record.Violation, judge.NameInvariants},
+		{"L1", record.Unavailable, judge.NameLiveness},
+		{"L2", record.Unavailable, judge.NameLiveness},
+		{"L3", record.Violation, judge.NameLiveness},
 		{"node", record.Violation, NameProcesses},
 	} {
 		_, evidence, report := try(t, testOptions(), func(w *fakeSimulation, _ *fakeFault) {

@@ -50,7 +50,7 @@ func newStartWatch(traits cluster.Traits, clock func() time.Duration) *startWatc
 // watchStart makes the loop end with a setup error if the cluster never works. The context is canceled if it does so
 // early. The caller must call stop once the loop has ended.
 func (r *running) watchStart(ctx context.Context, world *realtime, l *loop) (_ context.Context, stop func()) {
-	if r.info.Check.Continued || l.traits.AdminAPI() { // coup sets raftnode up by itself, so any failure is raftnode's
+	if r.info.Check.Continued || l.traits.AdminAPI { // coup sets raftnode up by itself, so any failure is raftnode's
 		return ctx, func() {}
 	}
 	w := newStartWatch(l.traits, func() time.Duration { return world.Now() - world.Stalled() })

@@ -54,7 +54,7 @@ func (l *watchLog) observed(round []record.Observation) {
 
 // completed records an operation if it has succeeded, and is not a local read.
 func (l *watchLog) completed(op workload.Op, done *history.Op) {
-	if done.Outcome != history.OK || op.Here {
+	if done.Outcome != history.OK || op.FollowerRead {
 		return
 	}
 	l.mu.Lock()

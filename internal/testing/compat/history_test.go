@@ -13,9 +13,6 @@ import (
 var (
 	_ history.F                                                        = history.CAS
 	_ func(r io.Reader) (events []history.Event, torn bool, err error) = history.Decode
-	_ func(r io.Reader) (history.EDN, error)                           = history.DecodeEDN
-	_ []history.Event                                                  = history.EDN{}.Events
-	_ bool                                                             = history.EDN{}.Timed
 	_ func(w io.Writer, events []history.Event) error                  = history.EncodeEDN
 	_ string                                                           = history.ErrorMismatch
 	_ int64                                                            = history.Event{}.Index
@@ -63,7 +60,6 @@ var (
 	_ string                                                           = history.Op{}.Error
 	_ func(events []history.Event) ([]history.Op, error)               = history.Ops
 	_ history.F                                                        = history.Read
-	_ func(path string) (history.EDN, error)                           = history.ReadEDN
 	_ func(path string) (events []history.Event, torn bool, err error) = history.ReadFile
 	_ func(events []history.Event) error                               = history.Validate
 	_ history.Value

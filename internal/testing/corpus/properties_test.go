@@ -129,7 +129,7 @@ func checkProperties(t *testing.T, dir string, passed checker.Report) {
 			requireSameVerdictInAnyCluster(t, failed)
 
 			r.Info.Known = append(r.Info.Known, checker.KnownFailure{Signature: "crash: another bug", Link: "issue"})
-			r.Info.Scope.CrashImages, r.Info.AddedScope = &checker.CrashImages{Checked: 1, WithData: 1}, passed.Scope
+			r.Info.Scope.CrashImages, r.Info.AddedScope = &record.CrashImages{Checked: 1, WithData: 1}, passed.Scope
 			again := judge.Verdict(t.Context(), r, judge.Options{Quick: true}).Report
 			require.Equal(t, failed.Verdict, again.Verdict)
 			for _, f := range again.DistinctFailures {

@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/stats"
 	"coup/internal/command"
 	"coup/internal/results/rundir"
 )
@@ -191,7 +192,7 @@ func (s site) verdict() checker.Report {
 }
 
 // changes returns the failovers of the latest run in which the primary changed. A busy machine adds plain outages.
-func (s site) changes() (all []checker.Failover) {
+func (s site) changes() (all []stats.Failover) {
 	for _, f := range s.verdict().Failovers {
 		if f.To != "" {
 			all = append(all, f)

@@ -18,7 +18,7 @@ func (System) Name() string { return "fakenode" }
 
 // Traits implements cluster.Software. They equal those of raftnode, for which an environment has the most to set up.
 func (System) Traits() cluster.Traits {
-	return cluster.Traits{Leader: true, Failpoints: true}.WithAdminAPI(true)
+	return cluster.Traits{Leader: true, Failpoints: true, AdminAPI: true}
 }
 
 // Process implements cluster.Software.

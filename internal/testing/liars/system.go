@@ -89,8 +89,8 @@ func (s system) Check(o systems.Settings) error {
 	return cmp.Or(systems.CheckWorkload(s.Name(), o, s.Workloads()...), systems.RejectRaftnodeOptions(s.Name(), o))
 }
 
-// Signs implements systems.System.
-func (system) Signs() systems.ExitPatterns { return systems.CommonExitPatterns() }
+// ExitPatterns implements systems.System.
+func (system) ExitPatterns() systems.ExitPatterns { return systems.CommonExitPatterns() }
 
 // Connect implements systems.System.
 func (s system) Connect(o systems.Settings, nodes func() []cluster.Node) (systems.Connection, error) {

@@ -146,7 +146,7 @@ func (w *world) insist(c *client.Client, random *rand.Rand) {
 		case 2, 3:
 			op.Lease = true
 		case 4:
-			op = op.WithFollowerRead(true)
+			op.FollowerRead = true
 		}
 		done := w.perform(c, op)
 		if strings.Contains(done.Error, context.DeadlineExceeded.Error()) {
@@ -243,7 +243,7 @@ func (w *world) recovers() {
 	until := time.Now().Add(servesWithin)
 	for _, id := range w.ids {
 		for w.do(c, workload.Op{Process: w.newProcess(), F: history.Read, Key: "a",
-			Node: string(id)}.WithFollowerRead(true)) != history.OK {
+			Node: string(id), FollowerRead: true}) != history.OK {
 			if time.Now().After(until) {
 				w.fail("%s answers nothing within %v although all is well", id, servesWithin)
 				return

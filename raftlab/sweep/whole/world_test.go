@@ -252,7 +252,7 @@ func (w *world) perform(c *client.Client, op workload.Op) history.Event {
 		result, err = c.Write(context.Background(), op.Node, op.Key, fmt.Sprintf("%0*d", w.sizeOf(value), int64(value)))
 	case op.Lease:
 		result, err = c.LeaseRead(context.Background(), op.Node, op.Key)
-	case op.FollowerRead():
+	case op.FollowerRead:
 		result, err = c.FollowerRead(context.Background(), op.Node, op.Key)
 	default:
 		result, err = c.Read(context.Background(), op.Node, op.Key)

@@ -30,7 +30,7 @@ const (
 
 // damages returns raftnode's implementation of the corruption faults, or nil if c cannot use it.
 func damages(c cluster.Cluster) *nemesis.Damages {
-	if _, grows := c.(cluster.Grower); !grows || !cluster.TraitsOf(c).AdminAPI() {
+	if _, grows := c.(cluster.Grower); !grows || !cluster.TraitsOf(c).AdminAPI {
 		return nil
 	}
 	return &nemesis.Damages{Spoil: atRest, OldCopy: oldCopy}

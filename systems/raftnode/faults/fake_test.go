@@ -64,7 +64,7 @@ type software struct{ cluster.Software }
 func (software) Name() string { return "raftnode" }
 
 func (software) Traits() cluster.Traits {
-	return cluster.Traits{Leader: true, Failpoints: true}.WithAdminAPI(true)
+	return cluster.Traits{Leader: true, Failpoints: true, AdminAPI: true}
 }
 
 func (software) Reform(ctx context.Context, s *nemesis.Scene, draw nemesis.DrawChange) (nemesis.Installed,

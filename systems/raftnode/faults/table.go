@@ -97,7 +97,7 @@ func own() []nemesis.Fault {
 func ofRaftnode(f nemesis.Fault) nemesis.Fault {
 	f.Systems = "raftnode"
 	f.Uses = append([]nemesis.Ability{func(c cluster.Cluster) error {
-		if cluster.TraitsOf(c).AdminAPI() {
+		if cluster.TraitsOf(c).AdminAPI {
 			return nil
 		}
 		if to := cluster.TraitsOf(c).Attached; to != nil && to.Pods != nil {

@@ -1,6 +1,0 @@
-package workload
-
-// RegisterOptions is the former name of [Options].
-//
-// Deprecated: Use [Options].
-type RegisterOptions = Options

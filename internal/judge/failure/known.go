@@ -120,7 +120,8 @@ func covers(listed, text string) bool {
 	listed = secret.Replace(listed, "*") // an entry may be older than the redaction of the logs
 	listed, text = retyped(listed), retyped(secret.Replace(text, "*"))
 	prefix, open := strings.CutSuffix(listed, "...")
-	return listed == text || open && strings.HasPrefix(text, prefix)
+	matches := func(text string) bool { return listed == text || open && strings.HasPrefix(text, prefix) }
+	return matches(text) || matches(formerFaultNames.Replace(text))
 }
 
 // CoversStaleOrLost reports whether the signature of an entry matches stale values or lost writes.

@@ -1,10 +1,12 @@
 package migrate
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
 	"strings"
+
+	"coup/internal/plaintext"
+	"coup/nemesis/faultlist"
 )
 
 // renamedFlags maps the former names of coup's flags to today's.
@@ -15,26 +17,53 @@ var renamedFlags = map[string]string{"max-reign": "max-leadership", "out": "outp
 func Arguments(stored []string) []string {
 	words := slices.Clone(stored)
 	flags := flagsIn(words)
-	system := ""
+	values := map[string]string{}
 	for _, f := range flags {
-		if f.name == "system" {
-			system = f.value()
-		}
+		values[f.name] = f.value()
+	}
+	system := values["system"]
+	inFile := ""
+	if _, onEndpoints := values["endpoints"]; !onEndpoints {
+		inFile = faultsInFile(values["faults-file"])
 	}
 	for _, f := range flags {
 		if name, renamed := renamedFlags[f.name]; renamed {
 			f.rename(name)
 		}
-		switch f.name {
-		case "faults":
+		switch name := f.name; {
+		case inFile != "" && (name == "faults-file" || name == "faults"):
+			f.rename("faults")
+			f.set(faultList(system, inFile))
+		case name == "faults":
 			f.set(faultList(system, f.value()))
-		case "recipe":
+		case name == "recipe":
 			f.set(FaultName(f.value()))
-		case "node-flag":
+		case name == "node-flag":
 			f.set(nodeFlag(system, f.value()))
+		case name == "consistency", name == "reads":
+			f.set(Consistency(f.value()))
+		case name == "jobs" && slices.Contains(words[:min(2, len(words))], "bisect"):
+			f.rename("workers")
 		}
 	}
 	return words
+}
+
+// ShellLine is like [Arguments], for a command line that was stored as one text, such as the one that repeats a run.
+func ShellLine(stored string) string { return strings.Join(Arguments(strings.Split(stored, " ")), " ") }
+
+// faultsInFile returns the selection in a faults file as a value of --faults. It returns "" if there is no such file any
+// more. The flag then stays, and a command that is given it says what to use instead.
+func faultsInFile(path string) string {
+	if path == "" {
+		return ""
+	}
+	text, err := plaintext.ReadConfig(path)
+	if err != nil {
+		return ""
+	}
+	list, _ := faultlist.ReadFile(text)
+	return list
 }
 
 // A flag is a view of one flag in a command line.
@@ -80,20 +109,23 @@ func (f flag) rename(name string) {
 }
 
 // aimedAtLeader matches an item such as kill=leader, which is now written kill-leader.
-var aimedAtLeader = regexp.MustCompile(`^\s*(?i:(kill|pause|isolate))\s*=\s*leader\s*(:.*)?$`)
+var aimedAtLeader = regexp.MustCompile(`^([ ']*(?i:kill|pause|isolate)) *= *leader *([:'].*)?$`)
 
 // faultList converts the value of --faults.
 func faultList(system, stored string) string {
 	items := strings.Split(stored, ",")
 	for i, item := range items {
-		items[i] = aimedAtLeader.ReplaceAllString(FaultNameOf(system, item), "${1}-leader${2}")
+		if _, name, _ := splitItem(item); isRaftnodeSystem(system) || name == "rest" { // every system had that group
+			item = FaultName(item)
+		}
+		items[i] = aimedAtLeader.ReplaceAllString(item, "${1}-leader${2}")
 	}
 	return strings.Join(items, ",")
 }
 
 // nodeFlag converts one of the additional arguments of raftnode. Those of other systems stay as they are.
 func nodeFlag(system, stored string) string {
-	if !strings.EqualFold(cmp.Or(system, "raftnode"), "raftnode") {
+	if !isRaftnodeSystem(system) {
 		return stored
 	}
 	if value, found := strings.CutPrefix(stored, "--at-max-reign"); found {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"coup/internal/plaintext"
 )
 
 // renamedFaults maps the former names of faults, of a recipe and of a group to today's.
@@ -31,19 +33,46 @@ func FaultName(stored string, custom ...string) string {
 // FaultNameOf is like [FaultName] for a record that does not say which faults are the system's own. system is the value
 // of --system. Only raftnode has the renamed faults, so the same name in another system belongs to the user.
 func FaultNameOf(system, stored string) string {
-	_, name, _ := splitItem(stored)
-	if system != "" && !strings.EqualFold(system, "raftnode") && !strings.EqualFold(name, "rest") {
+	if !isRaftnodeSystem(system) {
 		return stored
 	}
 	return FaultName(stored)
 }
 
+func isRaftnodeSystem(name string) bool { return name == "" || strings.EqualFold(name, "raftnode") }
+
 // splitItem splits an item of --faults into its name and the text on either side.
 func splitItem(item string) (dash, name, suffix string) {
-	name = strings.TrimLeft(item, " -")
+	name = strings.TrimLeft(item, " -'")
 	dash = item[:len(item)-len(name)]
-	if end := strings.IndexAny(name, "@=: "); end >= 0 {
+	if end := strings.IndexAny(name, "@=: '"); end >= 0 {
 		name, suffix = name[:end], name[end:]
 	}
 	return dash, name, suffix
+}
+
+// formerGuarantees maps the synonyms that --consistency accepted to today's terms.
+var formerGuarantees = map[string]string{
+	"eventualconsistency":  "eventual",
+	"eventuallyconsistent": "eventual",
+	"linearisable":         "linearizable",
+	"linearizability":      "linearizable",
+	"monotonicread":        "monotonic-reads",
+	"readmywrites":         "read-your-writes",
+	"readyourownwrites":    "read-your-writes",
+	"staleread":            "stale-reads",
+}
+
+// Consistency returns a stored value of --consistency in today's terms.
+func Consistency(stored string) string {
+	terms := strings.Split(stored, ",")
+	for i, term := range terms {
+		name, _, _ := strings.Cut(term, "=")
+		for synonym, today := range formerGuarantees {
+			if plaintext.Canonical(name, synonym) == synonym {
+				terms[i] = today + term[len(name):]
+			}
+		}
+	}
+	return strings.Join(terms, ",")
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/testing/compat"
+	"coup/internal/testing/stored"
 )
 
 // examplePage has a terminal session that investigates a failed run. The run is in the archive failed.tar.gz.
@@ -34,7 +34,7 @@ func TestAFailedRunIsExplained(t *testing.T) {
 
 	dir := t.TempDir()
 	runs := filepath.Join(dir, "results", "runs")
-	require.NoError(t, compat.Unpack("failed.tar.gz", filepath.Join(runs, "run", "20260102T030405Z")))
+	require.NoError(t, stored.Unpack("failed.tar.gz", filepath.Join(runs, "run", "20260102T030405Z")))
 	require.NoError(t, os.Symlink("run/20260102T030405Z", filepath.Join(runs, "latest")))
 	t.Chdir(dir)
 	printed := playSession(shown[1])

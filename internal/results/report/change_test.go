@@ -18,7 +18,7 @@ import (
 	"coup/checker/record"
 	"coup/internal/judge"
 	"coup/internal/results/rundir"
-	"coup/internal/testing/compat"
+	"coup/internal/testing/stored"
 )
 
 // An object is one line of a record, or the whole of run.json.
@@ -391,7 +391,7 @@ func TestNoChangeOfEvidenceLeavesAPass(t *testing.T) {
 	}
 	for _, environment := range environments {
 		original := t.TempDir()
-		require.NoError(t, compat.Unpack("run-"+environment+".tar.gz", original))
+		require.NoError(t, stored.Unpack("run-"+environment+".tar.gz", original))
 		fresh := func(t *testing.T) directory {
 			dir := t.TempDir()
 			require.NoError(t, os.CopyFS(dir, os.DirFS(original)))

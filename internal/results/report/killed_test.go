@@ -13,7 +13,7 @@ import (
 
 	"coup/checker/record"
 	"coup/internal/results/rundir"
-	"coup/internal/testing/compat"
+	"coup/internal/testing/stored"
 )
 
 // keepUntil removes the lines of a record that were written after the given time.
@@ -35,7 +35,7 @@ func keepUntil(t *testing.T, path string, until time.Duration) {
 // killed meanwhile, and becomes a harness error or a failure because its nodes already show the effect.
 func TestAKilledRunIsInconclusive(t *testing.T) {
 	original := t.TempDir()
-	require.NoError(t, compat.Unpack("run-docker.tar.gz", original))
+	require.NoError(t, stored.Unpack("run-docker.tar.gz", original))
 	info, events, err := rundir.LoadFaults(original)
 	require.NoError(t, err)
 	require.NotEmpty(t, events)

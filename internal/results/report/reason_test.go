@@ -13,7 +13,7 @@ import (
 	"coup/checker/record"
 	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
-	"coup/internal/testing/compat"
+	"coup/internal/testing/stored"
 )
 
 // Catches a page whose counterexample is missing, or comes after less important sections.
@@ -41,7 +41,7 @@ func TestTheProofComesFirst(t *testing.T) {
 // Catches a page that does not show the actions that the nodes logged.
 func TestAPageShowsTheMessagesBetweenNodes(t *testing.T) {
 	dir := t.TempDir()
-	require.NoError(t, compat.Unpack("failed.tar.gz", dir))
+	require.NoError(t, stored.Unpack("failed.tar.gz", dir))
 	checked, err := Check(t.Context(), dir)
 	require.NoError(t, err)
 	require.Equal(t, record.Violation, checked.Verdict)

@@ -8,7 +8,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/judge"
-	"coup/internal/testing/compat"
+	"coup/internal/testing/stored"
 	"coup/nemesis"
 )
 
@@ -16,7 +16,7 @@ import (
 // injects them into the running cluster.
 func TestARunWithNegativeFaultIDsIsReplayed(t *testing.T) {
 	dir := t.TempDir()
-	require.NoError(t, compat.Unpack("run-68a2bfc.tar.gz", dir))
+	require.NoError(t, stored.Unpack("68a2bfc-run.tar.gz", dir))
 	_, evidence, err := judge.Load(dir)
 	require.NoError(t, err)
 	require.Len(t, evidence.FirstStart, 3)

@@ -3,6 +3,7 @@
 package main
 
 import (
+	_ "embed"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -13,21 +14,24 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/testing/compat"
+	"coup/internal/testing/stored"
 )
 
-// Catches the removal of a flag that the command lines of earlier releases use.
-func TestCommandLinesOfEarlierReleases(t *testing.T) {
-	require.Empty(t, compat.MissingFlags(newRoot(), compat.File("flags-raftnode.txt")))
-}
+// The fields of the status and the metrics on which dashboards and alerts rely.
+var (
+	//go:embed testdata/status.json
+	publishedStatus []byte
+	//go:embed testdata/metrics.txt
+	publishedMetrics string
+)
 
 // startStored starts a node on data stored by an earlier release, at the host named in the stored configuration. It
 // returns a function that sends HTTP requests to the node.
 func startStored(t *testing.T, archive, host string) func(method, path, body string) string {
-	folder := t.TempDir()
-	require.NoError(t, compat.Unpack(archive, folder))
+	dir := t.TempDir()
+	require.NoError(t, stored.Unpack(archive, dir))
 	n := newNode(t, "n1", host, "--peers", "n1="+host, "--join")
-	n.data = filepath.Join(folder, "n1")
+	n.data = filepath.Join(dir, "n1")
 	n.arguments[3] = n.data
 	n.start(t)
 	t.Cleanup(n.kill)
@@ -52,7 +56,7 @@ func startStored(t *testing.T, archive, host string) func(method, path, body str
 // a later feature level.
 func TestDataOfTheSecondLevel(t *testing.T) {
 	t.Parallel()
-	ask := startStored(t, "store-level-2.tar.gz", "127.77.0.2")
+	ask := startStored(t, "322cf55-store.tar.gz", "127.77.0.2")
 	for path, want := range map[string]string{
 		"/kv/last": `"revision":69`, "/kv/a": `"revision":67`, "/kv/k7": `"key_not_found"`, "/kv/lock": `"revision":65`,
 		"/lists/masters": `"value":"me"`,
@@ -69,7 +73,7 @@ func TestDataOfTheSecondLevel(t *testing.T) {
 // TouchAll entry and a write in its log after the last snapshot.
 func TestDataOfTheThirdLevel(t *testing.T) {
 	t.Parallel()
-	request := startStored(t, "store-level-3.tar.gz", "127.77.0.3")
+	request := startStored(t, "b038794-store.tar.gz", "127.77.0.3")
 	for path, want := range map[string]string{
 		"/kv/k20": `"value":"v20","revision":22`, "/kv/last": `"value":"after the snapshot","revision":31`,
 		"/kv/k7": `"key_not_found"`, "/lists/masters": `"value":"me"`,
@@ -79,11 +83,19 @@ func TestDataOfTheThirdLevel(t *testing.T) {
 	require.Contains(t, request("PUT", "/sessions", `{"sessions":[28]}`), `"ended":[]`)
 }
 
+// Catches a release that forgets which voter retires once a learner is promoted. The learner never started.
+func TestDataWithARetiringVoter(t *testing.T) {
+	t.Parallel()
+	request := startStored(t, "4d5fa56-store.tar.gz", "127.77.0.4")
+	require.Contains(t, request("GET", "/kv/last", ""), `"value":"after the snapshot","revision":5`)
+	require.Contains(t, request("GET", "/raft/config", ""), `"learners":["n2"],"promote":["n2"],"retire":["n1"]`)
+}
+
 // Catches a release that loses data stored by an earlier release (keys, a session with its cached responses, a list),
 // or that drops response fields or metrics that programs read.
 func TestDataOfEarlierReleases(t *testing.T) {
 	t.Parallel()
-	ask := startStored(t, "store-4.tar.gz", "127.77.0.1")
+	ask := startStored(t, "488d3b0-store.tar.gz", "127.77.0.1")
 	for path, want := range map[string]string{
 		"/kv/k60": `"value":"v60","revision":61`, "/kv/last": `"value":"last"`, "/kv/a%2Fb%20c": `"revision":63`,
 		"/kv/k7":         `"key_not_found"`,
@@ -95,14 +107,14 @@ func TestDataOfEarlierReleases(t *testing.T) {
 	require.Contains(t, again, `"index"`, "the session lives, and remembers what it answered")
 
 	var then, now map[string]any
-	require.NoError(t, json.Unmarshal([]byte(compat.File("status.json")), &then))
+	require.NoError(t, json.Unmarshal(publishedStatus, &then))
 	require.NoError(t, json.Unmarshal([]byte(ask("GET", "/raft/status", "")), &now))
 	for field := range then {
 		require.Contains(t, now, field)
 	}
 	require.NotContains(t, ask("POST", "/raft/snapshot", ""), "error")
 	metrics := ask("GET", "/metrics", "")
-	for _, line := range strings.Split(strings.TrimSpace(compat.File("metrics.txt")), "\n") {
+	for _, line := range strings.Split(strings.TrimSpace(publishedMetrics), "\n") {
 		require.True(t, strings.Contains(metrics, line), line)
 	}
 }

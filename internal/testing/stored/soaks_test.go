@@ -1,0 +1,47 @@
+package stored
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/internal/campaign/soak"
+	"coup/internal/results/report"
+)
+
+const soakLoad = "soak --resume auto --env netns --rate 10 --concurrency 2 --seed 1 --duration 1h "
+
+// soakCommands has the command line of each stored soak, as a user would write it today.
+var soakCommands = map[string]string{
+	"e1fe2d5-soak": soakLoad + "--nodes 3 --faults none --window 4s --max-leadership 0",
+	"e68afe1-soak": soakLoad + "--nodes 3 --faults none --window 4s --max-leadership 0",
+	"538fdd4-soak": soakLoad + "--nodes 3 --faults none --window 2s --warm-up 200ms --max-leadership 0",
+}
+
+// Catches an interrupted soak that cannot be resumed.
+func TestSoaksAreResumable(t *testing.T) {
+	forEach(t, "*-soak*", func(t *testing.T, project string) {
+		require.NoError(t, soak.Resumable(only(t, project, "results/runs/soak/*")))
+	})
+}
+
+// Catches a service that starts a new soak beside its interrupted one, because a flag or a fault has been renamed.
+func TestTodaysCommandLineFindsItsSoak(t *testing.T) {
+	for archive, command := range soakCommands {
+		t.Run(archive, func(t *testing.T) {
+			project := unpack(t, archive)
+			found, err := soak.Latest(filepath.Join(project, "results"), strings.Fields(command))
+			require.NoError(t, err)
+			require.Equal(t, only(t, project, "results/runs/soak/*"), found)
+		})
+	}
+}
+
+// Catches a soak that loses its measurements, which cannot be computed again.
+func TestASoakKeepsItsMeasurements(t *testing.T) {
+	course := report.LoadCourse(only(t, unpack(t, "04ec85d7-soak"), "results/runs/soak/*"))
+	require.NotEmpty(t, course.Stretches)
+	require.NotZero(t, course.Growth)
+}

@@ -8,9 +8,11 @@ import (
 	"coup/history"
 )
 
-// ephemeral checks keys that are tied to a session. Each key belongs to one session, and so to one client. The first
+// Ephemeral checks keys that are tied to a session. Each key belongs to one session, and so to one client. The first
 // Write creates the key, and every Write keeps the session alive. The session ends with a Release or by expiring. Until
 // then a Read must return the latest value, and afterward it must always find the key absent.
+func Ephemeral(ops []history.Op) record.Finding { return ephemeral(ops, nil) }
+
 func ephemeral(ops []history.Op, minimum leaseMinimum) record.Finding {
 	return each(ops, "ephemeral keys", "", func(j *objectCheck) { j.checkEphemeral(minimum) })
 }

@@ -130,17 +130,17 @@ func TestObjects(t *testing.T) {
 			[]history.Op{do(history.Acquire, 1, 1, 2, nil, two), do(history.Acquire, 2, 3, 4, nil, three)},
 			1, do(history.Acquire, 2, 3, 4, nil, one),
 			"token-order n1 k at 4ms"},
-		{"a key that outlives its session", checkEphemeralKeys,
+		{"a key that outlives its session", Ephemeral,
 			[]history.Op{do(history.Write, 1, 1, 2, one, nil), do(history.Release, 1, 3, 4, nil, nil),
 				do(history.Read, 2, 5, 6, nil, nil)},
 			2, do(history.Read, 2, 5, 6, nil, one),
 			"session-key-kept n1 k at 6ms"},
-		{"a key that goes before its session", checkEphemeralKeys,
+		{"a key that goes before its session", Ephemeral,
 			[]history.Op{do(history.Read, 2, 1, 2, nil, nil), do(history.Write, 1, 1, 4, one, nil),
 				do(history.Read, 2, 5, 6, nil, one), do(history.Write, 1, 7, 8, two, nil)},
 			2, do(history.Read, 2, 5, 6, nil, nil),
 			"session-key-gone n1 k at 6ms"},
-		{"a key that comes back", checkEphemeralKeys,
+		{"a key that comes back", Ephemeral,
 			[]history.Op{do(history.Write, 1, 1, 2, one, nil), do(history.Read, 2, 3, 4, nil, nil),
 				do(history.Read, 3, 4, 6, nil, one)},
 			2, do(history.Read, 3, 5, 6, nil, one),
@@ -234,5 +234,3 @@ func TestAContradictionHasTheTimeOfTheLaterResponse(t *testing.T) {
 		require.Equal(t, []time.Duration{7 * time.Millisecond}, found.At, found.Broken)
 	}
 }
-
-func checkEphemeralKeys(ops []history.Op) record.Finding { return ephemeral(ops, nil) }

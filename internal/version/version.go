@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Number is the version of this source. docs/guides/upgrade.md has a section for each one.
+// Number is the version of this source. CHANGELOG.md has a section for each one.
 const Number = "0.10.0"
 
 // stamp overrides the whole version. Set it with:

@@ -196,8 +196,8 @@ func documents() (files []file, err error) {
 		files = append(files, f)
 		return err
 	}
-	for _, root := range []string{"LICENSE", "README.md", "CONTRIBUTING.md", "docs", "examples", "systems/catalogue",
-		"systems/file/python", "systems/file/kit/kit.go", "deploy"} {
+	for _, root := range []string{"LICENSE", "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "docs", "examples",
+		"systems/catalogue", "systems/file/python", "systems/file/kit/kit.go", "deploy"} {
 		if err := filepath.WalkDir(root, add); err != nil {
 			return nil, err
 		}

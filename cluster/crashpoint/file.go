@@ -16,11 +16,8 @@ import (
 
 	"coup/internal/plaintext"
 	"coup/internal/process"
+	"coup/internal/results/migrate/coverage"
 )
-
-// coverageVersion is the version of the coverage file's format, including the way points are named. A file of version 1
-// has the counts of a single build, and no classes. One of version 2 has no situations, so all count as untried.
-const coverageVersion = 3
 
 // Open is OpenBuild for a program that has only one build.
 func Open(path string) (*Coverage, error) { return OpenBuild(path, "") }
@@ -38,12 +35,15 @@ func OpenBuild(path, build string) (*Coverage, error) {
 	return c, err
 }
 
-// Import adds the counts in another coverage file, which it leaves unchanged. A file of version 1 does not name its
-// build, so the caller must.
-func (c *Coverage) Import(path, build string) error {
-	stored, err := readRecord(path, build)
-	if err == nil {
-		c.add(stored)
+// Import adds the counts in the files that single builds of a system have left beside the coverage file, and leaves
+// them unchanged. program is the digest of the current program, which has not changed since a time.
+func (c *Coverage) Import(system, program string, since time.Time) (err error) {
+	for _, file := range coverage.FilesOfBuilds(filepath.Dir(c.path), system, program, c.build, since) {
+		stored, problem := readRecord(file.Path, file.Build)
+		if problem == nil {
+			c.add(stored)
+		}
+		err = errors.Join(err, problem)
 	}
 	return err
 }
@@ -69,7 +69,7 @@ func Summarize(paths ...string) (Summary, error) {
 }
 
 // readRecord reads a coverage file. The record of a missing file has version 0.
-func readRecord(path, buildOfVersion1 string) (r record, err error) {
+func readRecord(path, build string) (r record, err error) {
 	text, err := plaintext.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return record{}, nil
@@ -77,29 +77,21 @@ func readRecord(path, buildOfVersion1 string) (r record, err error) {
 		return record{}, err
 	}
 	var stored record
-	if err = json.Unmarshal(text, &stored); err == nil {
+	if err = coverage.Decode(text, build, &stored); err == nil {
 		err = stored.validate()
 	}
 	if err != nil {
 		return record{}, fmt.Errorf("%s: %w", path, err)
 	}
-	if stored.Version == 1 {
-		stored.Builds = []build{{buildOfVersion1, stored.Triggers}}
-		for name, p := range stored.Classes {
-			p.Builds = map[string]int{buildOfVersion1: p.hits()}
-			stored.Classes[name] = p
-		}
-		r.add(stored) // merges its points into classes
-		stored = r
+	if !stored.Ungrouped {
+		return stored, nil
 	}
-	stored.Version = coverageVersion
-	return stored, nil
+	r.Version = stored.Version
+	r.add(stored) // merges its points into classes
+	return r, nil
 }
 
 func (r record) validate() error {
-	if r.Version < 1 || r.Version > coverageVersion {
-		return fmt.Errorf("it has version %d, and this program reads versions 1 to %d", r.Version, coverageVersion)
-	}
 	numbers := slices.Collect(maps.Values(r.Triggers))
 	for _, b := range r.Builds {
 		numbers = slices.AppendSeq(numbers, maps.Values(b.Triggers))
@@ -157,7 +149,7 @@ func (c *Coverage) Save() error {
 		merged.add(c.unsaved)
 		merged.add(record{Builds: []build{{ID: c.build}}})
 	}
-	merged.Version = coverageVersion
+	merged.Version = coverage.Version
 	text, err := json.MarshalIndent(merged, "", " ")
 	if err == nil {
 		err = replaceFile(c.path, append(text, '\n'))

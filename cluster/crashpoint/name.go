@@ -9,7 +9,7 @@ import (
 	"unicode"
 )
 
-// Names are stored in coverage files. A change that gives a stored name another meaning needs a new coverageVersion.
+// Names are stored in coverage files. A change that gives a stored name another meaning needs a new coverage.Version.
 
 // nameless stands for the path of a file that was deleted or replaced while it was open.
 const nameless = "(deleted)"

@@ -24,6 +24,8 @@ type record struct {
 	Classes  map[string]classCounts `json:"points"`
 	// Directories is as in Report.
 	Directories map[string]bool `json:"directories,omitempty"`
+	// Ungrouped means that Classes has single points, which are yet to be merged.
+	Ungrouped bool `json:"ungrouped,omitempty"`
 }
 
 type build struct {
@@ -107,7 +109,7 @@ func (r *record) add(more record) (dropped int) {
 	for _, name := range more.names() {
 		class := classOf(name, r.Classes)
 		counts := r.Classes[class].plus(more.Classes[name])
-		if strings.EqualFold(class, name) { // restores the case of a name from version 1
+		if strings.EqualFold(class, name) { // a stored name may be in lower case
 			delete(r.Classes, class)
 			class = name
 		}

@@ -246,7 +246,7 @@ func (w *Watcher) armed(point, text string) Mode {
 	if w.hit != nil || w.passing != nil {
 		return ""
 	}
-	// Records of earlier releases have file names in lower case.
+	// A stored point may have its file name in lower case.
 	if mode := cmp.Or(w.plan.Points[point], w.plan.Points[strings.ToLower(point)]); mode != "" {
 		return mode
 	}

@@ -13,7 +13,7 @@ import (
 // reasons and failures count is for the test to decide. The zero value is an empty total.
 type Total struct {
 	sum checker.Report
-	// uncounted means that an earlier release has checked a part, without counting its disruptions.
+	// uncounted means that the scope of a part does not count its disruptions.
 	uncounted bool
 }
 

@@ -137,7 +137,7 @@ func (f *soakFlags) soak(cmd *cobra.Command) error {
 	flush := t.Detach()
 	soaked, err := test.Run(stopCtx, killCtx)
 	if f.useRecord(cmd, e); f.subject != nil {
-		if f.resume != "" && f.resume != automatic { // a soak of an earlier release has not recorded its settings
+		if f.resume != "" && f.resume != automatic { // its origin may lack its settings
 			f.subject.Settings = append(f.subject.Settings, spec.New().With("resume", f.resume).Key()...)
 		}
 		f.subject = cmp.Or(f.origin.Subject, f.subject)

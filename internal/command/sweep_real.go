@@ -87,7 +87,7 @@ func printSeries(t *terminal.Terminal, r series.Report, dir string) {
 // seriesLine formats the result of one finished run.
 func (a *app) seriesLine(r series.Run, since time.Duration, done int) string {
 	nodes := ""
-	if r.Nodes > 0 { // the shards of earlier releases have not stored it
+	if r.Nodes > 0 { // 0 if it is unknown
 		nodes = fmt.Sprint("nodes ", r.Nodes)
 	}
 	text := fmt.Sprintf("  %8s  run %-4d seed %-10d %-13s %s  %7s ok  faults %d\n",

@@ -16,8 +16,9 @@ import (
 // maxControlBytes limits the size of rundir.FileControl, which has a few lines for each failure.
 const maxControlBytes = 4 << 20
 
-// readControl returns the result of the run without faults that the run in dir was compared with.
-func readControl(dir string) (control recurrence.Control, err error) {
+// readControl returns the result of the run without faults that the failures of the run in dir were
+// compared with.
+func readControl(dir string, failures []checker.Failure) (control recurrence.Control, err error) {
 	path := filepath.Join(dir, rundir.FileControl)
 	info, err := os.Stat(path)
 	if err != nil {
@@ -26,10 +27,8 @@ func readControl(dir string) (control recurrence.Control, err error) {
 	if info.Size() > maxControlBytes {
 		return control, fmt.Errorf("it exceeds the limit of %d MiB", maxControlBytes>>20)
 	}
-	if err := rundir.ReadBounded(path, "signatures", rundir.MaxSteps, &control); err != nil {
-		return control, err
-	}
-	return control, control.Validate()
+	err = rundir.ReadBounded(path, "signatures", rundir.MaxSteps, recurrence.ControlFormat(failures).Into(&control))
+	return control, err
 }
 
 // noteUnusableControl warns if the failures of a report lack the answers of a control that was stored.
@@ -37,7 +36,7 @@ func noteUnusableControl(dir string, report *checker.Report) {
 	if len(report.DistinctFailures) == 0 || report.Scope == nil {
 		return
 	}
-	if _, err := readControl(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if _, err := readControl(dir, report.DistinctFailures); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		note := fmt.Sprintf("%s is ignored, so it is unknown whether a failure needs a fault: %v.", rundir.FileControl, err)
 		report.Scope.Note(note)
 		record.Warn(report.Scope, note)

@@ -9,6 +9,7 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/internal/judge/failure"
+	"coup/internal/results/migrate"
 	"coup/internal/results/rundir"
 )
 
@@ -31,7 +32,7 @@ func Failures(r rundir.Record, reasons []record.Reason) []checker.Failure {
 	}
 	failures := groupFailures(info, reasons, run)
 	confirm(dir, failures, info.Known)
-	if control, err := readControl(dir); err == nil { // noteUnusableControl reports an error
+	if control, err := readControl(dir, failures); err == nil { // noteUnusableControl reports an error
 		control.Apply(failures)
 	}
 	for i, f := range failures {
@@ -51,7 +52,8 @@ func confirm(dir string, failures []checker.Failure, known []checker.KnownFailur
 		Reproduced, Finished bool
 		Faults               []struct{ ID int }
 	}
-	err := rundir.ReadBounded(filepath.Join(dir, rundir.FileMinimized), "faults", rundir.MaxSteps, &minimized)
+	err := rundir.ReadBounded(filepath.Join(dir, rundir.FileMinimized), "faults", rundir.MaxSteps,
+		migrate.Minimized(dir).Into(&minimized))
 	if err != nil || !minimized.Reproduced || !minimized.Finished {
 		return
 	}

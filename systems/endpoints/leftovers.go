@@ -14,6 +14,7 @@ import (
 	"coup/cluster"
 	"coup/internal/namespace"
 	"coup/internal/plaintext"
+	"coup/internal/results/migrate"
 	"coup/systems"
 )
 
@@ -39,7 +40,7 @@ func remember(namespace string, writers []string) error {
 	if err != nil {
 		return err
 	}
-	text, _ := json.Marshal(claim{Schema: 1, Owner: self.String(), Writers: writers}) // strings can always be encoded
+	text, _ := json.Marshal(claim{Schema: migrate.EndpointClaim.Version, Owner: self.String(), Writers: writers}) // strings can always be encoded
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
@@ -66,8 +67,8 @@ func (s *System) leftovers(force bool) (names []string, err error) {
 		var c claim
 		name := strings.TrimSuffix(f.Name(), ".json")
 		text, err := plaintext.ReadConfig(filepath.Join(dir, f.Name()))
-		if err != nil || json.Unmarshal(text, &c) != nil || c.Schema != 1 || !namespace.Valid(name) {
-			continue // it is being written or removed, or is not from this release
+		if err != nil || json.Unmarshal(text, migrate.EndpointClaim.Into(&c)) != nil || !namespace.Valid(name) {
+			continue // it is being written or removed, or is left to the later release that wrote it
 		}
 		owner, err := cluster.ParseOwner(c.Owner)
 		if (force || err == nil && !owner.Alive()) && slices.ContainsFunc(c.Writers, s.hasWriter) {

@@ -15,6 +15,7 @@ import (
 	"coup/internal/process"
 	"coup/internal/results/archive"
 	"coup/internal/results/failurerecord"
+	"coup/internal/results/migrate"
 	"coup/internal/results/overview"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
@@ -41,9 +42,9 @@ type Result struct {
 	Test *failurerecord.Test `json:"record,omitempty"`
 	// Checked has the summaries of the checkers that found the history consistent.
 	Checked []string `json:"checked,omitempty"`
-	// Scope has the counts and faults of its scope. It is nil for a sweep in the simulator, and before release 0.10.0.
+	// Scope has the counts and faults of its scope. It is nil for a sweep in the simulator, or if it is unknown.
 	Scope *record.Scope `json:"scope,omitempty"`
-	// Execution is nil if the cell had no verdict, or an earlier release ran it.
+	// Execution is nil if the cell had no verdict, or if it is unknown.
 	Execution *Execution `json:"execution,omitempty"`
 
 	parts []outcome.Outcome // of its command, if [Check] has judged that again
@@ -51,7 +52,7 @@ type Result struct {
 
 // A Report is the outcome of a batch.
 type Report struct {
-	Schema     int            `json:"schema"` // 1
+	Schema     int            `json:"schema"`
 	Profile    string         `json:"profile"`
 	Verdict    record.Verdict `json:"verdict"`
 	Began      time.Time      `json:"began"`
@@ -103,7 +104,7 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 	b.Whole = b.recognized(b.Whole)
 	r, before := b.Before, b.Before.Begun
 	r.Begun = nil
-	if r.Schema, r.Profile = 1, b.Name; r.Began.IsZero() {
+	if r.Schema, r.Profile = migrate.Batch.Version, b.Name; r.Began.IsZero() {
 		r.Began = time.Now().UTC()
 	}
 	r.Budget, r.Adaptation = b.Budget, b.Adaptation
@@ -188,7 +189,7 @@ func (b Batch) Run(stopCtx, killCtx context.Context) Report {
 
 // Merge combines the reports of several shards.
 func Merge(parts []Report) Report {
-	all := Report{Schema: 1}
+	all := Report{Schema: migrate.Batch.Version}
 	for _, p := range parts {
 		if all.Began.IsZero() || p.Began.Before(all.Began) {
 			all.Began = p.Began
@@ -236,7 +237,6 @@ func (b Batch) do(stopCtx, killCtx context.Context, round time.Time, r *Result, 
 		r.Verdict, r.Reasons = child.Problem.Verdict, []string{child.Problem.Text}
 		return
 	}
-	t = r.implyForOlderProgram(t)
 	r.Run = failedRunOf(t)
 	r.Ops = t.Stats.Invoked
 	if child.TimedOut && t.Verdict == record.Inconclusive {

@@ -47,9 +47,6 @@ func (c Cell) knownFlag(command, dir string) ([]string, error) {
 	if command == "check" || command == "sweep" && c.simulated() || len(c.Entries) == 0 {
 		return nil, nil
 	}
-	if c.Program != "" && (command == "soak" || command == "sweep") { // an older coup lacks the flag there
-		return nil, nil
-	}
 	path := filepath.Join(dir, "known.toml")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
@@ -93,7 +90,7 @@ func withStoredFacts(run outcome.Outcome) outcome.Outcome {
 	return run
 }
 
-// looseMatches returns a warning for each entry that has covered a failure only by an older signature. Nobody sees the
+// looseMatches returns a warning for each entry that has covered a failure only by a less precise signature. Nobody sees the
 // output of the cell, which has the same warning.
 func (r Report) looseMatches() (warnings []string) {
 	for _, t := range r.Tests() {

@@ -87,9 +87,6 @@ func (b Batch) minimize(stopCtx, killCtx context.Context, r *Report, record *fai
 		defer os.RemoveAll(b.replayDir())
 		command := c.child(budget, withOutput(c.again("bisect", record.Evidence(e), p.Number, bounded), b.replayDir()))
 		child, err := command.Run(stopCtx, killCtx)
-		if lacksCurrentBuild(child) { // it then uses the program that was saved with the run
-			child, err = forOlderProgram(command).Run(stopCtx, killCtx)
-		}
 		if err == nil && child.Decode(&found) == nil && found.Reproduced {
 			steps = strings.TrimSpace(found.Steps())
 		}

@@ -28,7 +28,7 @@ func readOutcome(command string, into *outcome.Outcome) campaign.Reader {
 		verdict, err := campaign.JSON(&output)(child)
 		if err == nil {
 			*into, err = decodeOutcome(command, output)
-			into.Verdict = verdict // an earlier release does not print all the facts that it rests on
+			into.Verdict = verdict // the output need not have all the facts that it rests on
 		}
 		return verdict, err
 	}

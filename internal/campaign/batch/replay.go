@@ -44,7 +44,7 @@ func (b Batch) cellFor(e *failurerecord.Entry) (best Cell, ok bool) {
 	for _, c := range b.whole() {
 		fits := c.Subject.System == e.System && p.Fits(c.Subject)
 		if p.Command != nil {
-			fits = (fits || e.Imported()) && c.Program == p.Program && c.sameButSeed(p.Command)
+			fits = (fits || e.CommandOnly()) && c.Program == p.Program && c.sameButSeed(p.Command)
 		}
 		if fits && (!ok || slices.Compare(distance(c), distance(best)) < 0) {
 			best, ok = c, true
@@ -76,14 +76,14 @@ func (b Batch) applyProfile(record *failurerecord.Record) (ids []string) {
 		return a.Reproducer.Replayed.At.Compare(b.Reproducer.Replayed.At)
 	}) {
 		c, ok := b.cellFor(e)
-		if !ok && e.Fixed == nil && (e.Imported() ||
+		if !ok && e.Fixed == nil && (e.CommandOnly() ||
 			slices.ContainsFunc(b.whole(), func(c Cell) bool { return c.Subject.System == e.System })) {
 			e.Reproducer.Problem = "no cell of " + b.Name + " has the settings under which it was found"
 		}
 		if !ok || c.Expect != "" { // a replay cannot tell whether its failure is the expected one
 			continue
 		}
-		if !e.Imported() {
+		if !e.CommandOnly() {
 			record.Relabel(e, c.allKnown())
 		}
 		if e.Fixed == nil && e.Reproducer.Exists() && c.Missing == "" && slices.ContainsFunc(b.Cells, c.same) {
@@ -171,9 +171,6 @@ func (b Batch) replay(stopCtx, killCtx context.Context, round time.Time, c Cell,
 		command.Environment = []string{runner.BatchResultsVariable + "=" + b.Results}
 	}
 	child := campaign.Run(stopCtx, killCtx, command, t.reader(arguments[0]))
-	if lacksCurrentBuild(child.Result) {
-		child = replayWithOlderProgram(stopCtx, killCtx, command, &t)
-	}
 	r.Took, r.Test = child.Took, b.newTest(c, round)
 	if child.Problem == nil {
 		c.addOutcome(r.Test, t.Outcome, arguments, b.replayDir())
@@ -197,7 +194,7 @@ func (b Batch) replay(stopCtx, killCtx context.Context, round time.Time, c Cell,
 	}
 	answer := recurrence.AnotherBuild.Judge(e.Failure(), all, t.Gone || p.Command != nil)
 	switch {
-	case t.Reproduced, answer == recurrence.Reproduced, answer == recurrence.Other && e.Imported():
+	case t.Reproduced, answer == recurrence.Reproduced, answer == recurrence.Other && e.CommandOnly():
 		r.Outcome = failurerecord.Reproduced
 	case answer == recurrence.Other:
 		r.Problem = "another failure appeared, which may hide it: " + r.Test.Sightings[0].Failure.Signature

@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
@@ -251,16 +250,4 @@ func TestAFailureIsRecordedBeforeItsCellEnds(t *testing.T) {
 	require.DirExists(t, record.Evidence(record.Entries[0]))
 	record.Withdraw(w.added)
 	require.Empty(t, record.Entries, "the result of the cell decides whether the failure counts")
-}
-
-func TestAnOlderProgramReplaysItsFailures(t *testing.T) {
-	p := newProject(t)
-	script, err := os.ReadFile(p.cell.Program)
-	require.NoError(t, err)
-	const refuse = `case "$*" in *--current-build*) echo "unknown flag: --current-build" >&2; exit 254; esac; cd `
-	require.NoError(t, os.WriteFile(p.cell.Program, bytes.Replace(script, []byte("cd "), []byte(refuse), 1), 0o755))
-	p.respond("run", "new", false)
-	require.Contains(t, p.night(record.Violation, failurerecord.Open), "--git-bisect")
-	p.respond("replay", "new", false)
-	p.night(record.Pass, failurerecord.Fixed)
 }

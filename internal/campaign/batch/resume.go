@@ -15,6 +15,7 @@ import (
 	"coup/internal/plaintext"
 	"coup/internal/process"
 	"coup/internal/results/archive"
+	"coup/internal/results/migrate"
 	"coup/internal/results/rundir"
 	"coup/internal/spec"
 )
@@ -23,7 +24,7 @@ import (
 func Load(dir string) (r Report, err error) {
 	text, err := plaintext.ReadFile(filepath.Join(dir, FileReport))
 	if err == nil {
-		err = plaintext.RewordJSON(json.Unmarshal(text, &r))
+		err = plaintext.RewordJSON(json.Unmarshal(text, migrate.Batch.Into(&r)))
 	}
 	return r, err
 }

@@ -21,7 +21,7 @@ func (b Batch) unresolved(round time.Time) (reasons []record.Reason) {
 	rec, _ := failurerecord.Load(b.Results) // update reports errors
 	for _, e := range rec.Entries {
 		showed := !e.Last.At.Before(round) // then it counts by itself
-		if e.Fixed != nil || e.Imported() || showed || !b.answersFor(e) {
+		if e.Fixed != nil || e.CommandOnly() || showed || !b.answersFor(e) {
 			continue
 		}
 		if why := whyUnresolved(e.Reproducer); why != "" {

@@ -10,6 +10,7 @@ import (
 	"coup/internal/campaign/replay"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
+	"coup/internal/results/migrate"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
@@ -17,7 +18,7 @@ import (
 
 // A Summary is the result of a minimization, for people and programs. It is the output of --json.
 type Summary struct {
-	Schema     int    `json:"schema"`     // 1
+	Schema     int    `json:"schema"`
 	Reproduced bool   `json:"reproduced"` // some faults caused the failure again; if not, Faults is empty
 	Title      string `json:"title,omitempty"`
 	Signature  string `json:"signature,omitempty"`
@@ -43,7 +44,8 @@ type Summary struct {
 
 // Summarize describes a result. recorded has all faults of the recorded run, and own the system's custom faults.
 func Summarize(f checker.Failure, recorded Candidate, r Result, own []nemesis.Fault) Summary {
-	s := Summary{Schema: 1, Reproduced: r.Reproduced, Title: f.Title, Signature: f.Signature, Recorded: recorded.Size(),
+	s := Summary{Schema: migrate.MinimizedVersion,
+		Reproduced: r.Reproduced, Title: f.Title, Signature: f.Signature, Recorded: recorded.Size(),
 		Faults: replay.Steps(r.Smallest.Faults, own, r.Smallest.PowerLoss), Failed: r.Failed, Tries: r.Tries,
 		Rounds: r.Rounds, PowerLoss: r.Smallest.PowerLoss, Suspects: replay.SuspectIDs(f), Finished: r.Finished,
 		PlainKill: r.Reproduced && recorded.PowerLoss && !r.Smallest.PowerLoss, Runs: r.Runs, Run: r.Dir,
@@ -132,11 +134,9 @@ func (s Summary) Save(dir string) error {
 
 // LoadSummary returns the summary that was saved with a run. The error matches fs.ErrNotExist if there is none.
 func LoadSummary(dir string) (s Summary, err error) {
-	if err := rundir.ReadBounded(filepath.Join(dir, summaryFile), "faults", rundir.MaxSteps, &s); err != nil {
+	err = rundir.ReadBounded(filepath.Join(dir, summaryFile), "faults", rundir.MaxSteps, migrate.Minimized(dir).Into(&s))
+	if err != nil {
 		return s, fmt.Errorf("%s cannot be used: %w", summaryFile, err)
-	}
-	if s.Schema != 1 {
-		return s, fmt.Errorf("%s comes from another version of coup", summaryFile)
 	}
 	if !filepath.IsAbs(s.Run) {
 		s.Run = filepath.Join(dir, filepath.FromSlash(s.Run))

@@ -30,7 +30,7 @@ func (r *Report) copyLogs(run fs.FS, dir string) (found bool, err error) {
 	return found || len(logs) > 0, err
 }
 
-// copyLog copies a log without its secrets, which the run of an earlier release may have.
+// copyLog copies a log without its secrets, in case they were not masked when it was written.
 func copyLog(run fs.FS, name, to string) error {
 	if err := copyFile(run, name, to); err != nil {
 		return err

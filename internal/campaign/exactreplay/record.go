@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"coup/internal/plaintext"
+	"coup/internal/results/migrate"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
@@ -24,8 +25,6 @@ import (
 const (
 	// recordFile marks the directory of a simulated run, and says how to replay it.
 	recordFile = "test.json"
-	// recordVersion is the version of that file. Version 1 had no number and only the fields of Test.
-	recordVersion = 2
 	// binaryFile is the compressed test binary, under the name that package report looks for.
 	binaryFile = "program.gz"
 )
@@ -54,7 +53,7 @@ func Stage(results string) (string, error) {
 }
 
 // MkdirTemp is like [os.MkdirTemp], but every name has the same length. Use it for any path that a simulation sees. The
-// length of a string affects later heap addresses, on which the stored test binaries of earlier releases depend.
+// length of a string affects later heap addresses, on which the replay of a stored test binary depends.
 func MkdirTemp(dir, prefix string) (string, error) {
 	path := filepath.Join(cmp.Or(dir, os.TempDir()), fmt.Sprintf("%s%016x", prefix, rand.Uint64()))
 	return path, os.Mkdir(path, 0o700)
@@ -110,7 +109,7 @@ var saving sync.Mutex
 func Save(dir string, o Order) error {
 	saving.Lock()
 	defer saving.Unlock()
-	r := replayFile{Version: recordVersion, Test: o.Test, Conditions: o.Conditions, Schedule: o.Schedule,
+	r := replayFile{Version: migrate.SimulatedTest(dir).Version, Test: o.Test, Conditions: o.Conditions, Schedule: o.Schedule,
 		Variables: variables()}
 	if o.Test.Program != "" {
 		program := rundir.ProgramAt(o.Test.Program)
@@ -144,13 +143,9 @@ func readRecord(dir string) (r replayFile, err error) {
 	if err != nil {
 		return r, err
 	}
-	if err := plaintext.RewordJSON(json.Unmarshal(text, &r)); err != nil {
+	if err := plaintext.RewordJSON(json.Unmarshal(text, migrate.SimulatedTest(dir).Into(&r))); err != nil {
 		return r, fmt.Errorf("%s: %w", recordFile, err)
 	}
-	if r.Version > recordVersion {
-		return r, fmt.Errorf("%s has version %d, and this coup reads up to version %d", recordFile, r.Version, recordVersion)
-	}
-	r.Version = cmp.Or(r.Version, 1)
 	return r, nil
 }
 

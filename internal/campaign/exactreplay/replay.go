@@ -3,7 +3,6 @@ package exactreplay
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -74,11 +73,6 @@ func load(ctx context.Context, dir, scratch string, building func(Test), current
 		return nil, fmt.Errorf("its test must run in the directory of its package: %w", err)
 	}
 	program := &rundir.Program{Path: rec.Program, SHA256: rec.SHA256}
-	if rec.Version == 1 {
-		if r.Order.Schedule, program = options.Schedule, info.Program; program == nil {
-			return nil, errors.New("run.json does not name its test binary")
-		}
-	}
 	if program.SHA256 == "" || current {
 		building(rec.Test)
 		r.Order.Test, err = Build(ctx, rec.Dir, ".", rec.Run, scratch)

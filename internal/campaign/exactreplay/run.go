@@ -23,7 +23,7 @@ import (
 	"coup/nemesis"
 )
 
-// An Order describes one run. Binaries of earlier releases read it too, so its JSON fields keep their names.
+// An Order describes one run. Stored test binaries read it too, so its JSON fields keep their names.
 type Order struct {
 	Test     Test
 	Seed     uint64

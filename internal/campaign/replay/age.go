@@ -43,8 +43,8 @@ func (r *Recording) ageAtEnd() (reached age.Age) {
 // ageConditions returns the condition that a cluster is as old as the one that failed, if that was in a soak.
 func (r *Recording) ageConditions() []condition {
 	if r.Info.Window == nil && r.Info.Check.Continued {
-		return []condition{{unmet: "the failure may need an old cluster, whose age soaks before release 0.10.0 " +
-			"did not record, so repeat that soak", metBy: func(*Recording) bool { return false }}}
+		return []condition{{unmet: "the failure may need an old cluster, whose age the soak did not record, " +
+			"so repeat that soak", metBy: func(*Recording) bool { return false }}}
 	}
 	if r.Age == (age.Age{}) {
 		return nil

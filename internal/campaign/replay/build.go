@@ -23,7 +23,7 @@ func (r *Recording) SameBuild(dir string, byCommit bool) bool {
 		return false // the same code would have repeated the failure exactly
 	case simulated || before.Environment == "sim": // simulated nodes are a part of coup
 		return before.Versions["coup"] == now.Versions["coup"] && before.Versions["raftnode"] == now.Versions["raftnode"]
-	case before.Build == "": // in older runs
+	case before.Build == "": // it was not recorded
 		return before.Program != nil && now.Program != nil && before.Program.SHA256 == now.Program.SHA256
 	}
 	return before.Build == now.Build

@@ -16,7 +16,7 @@ func ConclusionOfTest(ctx context.Context, done exactreplay.Outcome) (c runner.C
 		return runner.Conclusion{Report: checker.Report{Verdict: done.Verdict, Reasons: done.Reasons}}, nil
 	}
 	c.Dir = filepath.Dir(done.Report)
-	if c.Report, err = rundir.LoadVerdict(c.Dir); err == nil { // a test binary of an earlier release lists no failures
+	if c.Report, err = rundir.LoadVerdict(c.Dir); err == nil { // a stored test binary need not list them
 		c.Report.DistinctFailures, err = Failures(ctx, c.Dir)
 	}
 	return c, err

@@ -2,6 +2,7 @@ package replay
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 
 	"coup/internal/plaintext"
 	"coup/internal/process"
+	"coup/internal/results/migrate"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
 	"coup/internal/spec"
@@ -19,11 +21,11 @@ const originFile = "replay.json"
 
 // An origin says what a replay was a replay of.
 type origin struct {
-	Schema    int    `json:"schema"`              // 1
+	Schema    int    `json:"schema"`
 	Run       string `json:"run"`                 // relative to the results directory
 	Signature string `json:"signature,omitempty"` // of the failure that it looked for
 	Binary    string `json:"binary,omitempty"`    // see Recording.NamedBinary
-	// Budget is the default budget of a replay of that run. It is 0 in the files of releases before 0.9.0.
+	// Budget is the default budget of a replay of that run. It is 0 if it is unknown.
 	Budget time.Duration `json:"budget_ns,omitempty"`
 }
 
@@ -40,8 +42,8 @@ func (r *Recording) Files(results, signature, binary string) (map[string][]byte,
 	if resolved, err := filepath.EvalSymlinks(results); err == nil { // like r.Dir
 		results = resolved
 	}
-	text, err := json.Marshal(origin{Schema: 1, Run: report.Within(results, r.Dir), Signature: signature, Binary: binary,
-		Budget: r.DefaultBudget()})
+	text, err := json.Marshal(origin{Schema: migrate.ReplayOrigin.Version, Run: report.Within(results, r.Dir),
+		Signature: signature, Binary: binary, Budget: r.DefaultBudget()})
 	return map[string][]byte{originFile: text}, err
 }
 
@@ -56,17 +58,23 @@ func (r *Recording) Tested(path string) bool {
 	return now != nil && r.Info.Program != nil && now.SHA256 == r.Info.Program.SHA256
 }
 
-func readOrigin(dir string) (o origin, ok bool) {
+// readOrigin returns the origin of the run in dir. The error matches fs.ErrNotExist if it is not a replay.
+func readOrigin(dir string) (o origin, err error) {
 	text, err := plaintext.ReadFile(filepath.Join(dir, originFile))
-	ok = err == nil && json.Unmarshal(text, &o) == nil && o.Schema == 1
-	return o, ok
+	if err != nil {
+		return o, err
+	}
+	if err := json.Unmarshal(text, migrate.ReplayOrigin.Into(&o)); err != nil {
+		return origin{}, fmt.Errorf("%s: %w", originFile, plaintext.RewordJSON(err))
+	}
+	return o, nil
 }
 
 // Original returns the failed run that the run in dir was a replay of, if the replay itself has no failure. It also
 // returns the signature that the replay looked for. For any other run, the results are empty.
 func Original(results, dir string) (run, signature string) {
-	o, ok := readOrigin(dir)
-	if verdict, _ := rundir.LoadVerdict(dir); !ok || o.Signature == "" || len(verdict.DistinctFailures) > 0 {
+	o, err := readOrigin(dir) // Load reports an error
+	if verdict, _ := rundir.LoadVerdict(dir); err != nil || o.Signature == "" || len(verdict.DistinctFailures) > 0 {
 		return "", ""
 	}
 	if run = filepath.FromSlash(o.Run); !filepath.IsAbs(run) {
@@ -79,7 +87,7 @@ func Original(results, dir string) (run, signature string) {
 // relative path refers to the working directory if the program is there, so that another checkout tests its own build.
 func (r *Recording) NamedBinary() (path string) {
 	path = spec.Parse(r.Info.Command).Value("binary")
-	if o, ok := readOrigin(r.Dir); ok {
+	if o, err := readOrigin(r.Dir); err == nil {
 		path = o.Binary
 	}
 	if _, err := exec.LookPath(path); err != nil && path != "" && r.Info.Program != nil && isFile(r.Info.Program.Path) {

@@ -10,7 +10,9 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 	"time"
@@ -52,6 +54,9 @@ func Load(dir string) (*Recording, error) {
 	info, events, err := rundir.LoadFaults(dir)
 	if err != nil {
 		return nil, err
+	}
+	if _, err := readOrigin(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err // it says which program to test
 	}
 	r := &Recording{Dir: dir, Info: info, Options: runner.Defaults(), events: events}
 	o := &r.Options

@@ -29,7 +29,7 @@ const (
 // The duration of a replay is only what was left of its budget, so a replay of that replay inherits the whole budget.
 func (r *Recording) DefaultBudget() time.Duration {
 	budget := 2 * r.Options.Duration
-	if o, ok := readOrigin(r.Dir); ok && o.Budget > 0 {
+	if o, err := readOrigin(r.Dir); err == nil && o.Budget > 0 {
 		budget = o.Budget
 	}
 	return min(time.Minute, budget)

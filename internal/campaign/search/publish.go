@@ -13,6 +13,7 @@ import (
 	"coup/checker/record"
 	"coup/internal/judge"
 	"coup/internal/judge/failure"
+	"coup/internal/results/migrate"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
@@ -20,10 +21,6 @@ import (
 
 // FileClusters is the file in the directory of a search from which its verdict can be derived again.
 const FileClusters = rundir.FileClusters
-
-// schema is the version of FileClusters. Version 1 had only planned clusters, and lacks their conditions. Version
-// 2 had no confined replays.
-const schema = 3
 
 // FileEntries is the file in the directory of a search that has the known-failure entries for its new failures.
 const FileEntries = "known-failures.toml"
@@ -111,16 +108,14 @@ func Exists(dir string) bool {
 
 // Load reads the record of the search in dir. The result and its clusters have their directories, but no reports.
 func Load(dir string) (r Result, err error) {
-	if err := rundir.ReadBounded(filepath.Join(dir, FileClusters), "clusters", maxClusters, &r); err != nil {
+	err = rundir.ReadBounded(filepath.Join(dir, FileClusters), "clusters", maxClusters, migrate.Clusters.Into(&r))
+	if err != nil {
 		return r, fmt.Errorf("%s: %w", FileClusters, err)
 	}
 	if !r.Grows {
 		if err := rundir.ReadBounded(filepath.Join(dir, report.FileSeries), "clusters", maxClusters, &r.info); err != nil {
 			return r, fmt.Errorf("%s: %w", report.FileSeries, err)
 		}
-	}
-	if r.Schema < 1 || r.Schema > schema {
-		return r, fmt.Errorf("%s has schema %d; this program reads 1 to %d", FileClusters, r.Schema, schema)
 	}
 	if r.Workers < 1 || r.Workers > MaxWorkers {
 		return r, fmt.Errorf("%s: %d is not a valid number of workers", FileClusters, r.Workers)
@@ -174,26 +169,4 @@ func Check(ctx context.Context, dir string) (Result, error) {
 	r.Report = r.combine()
 	r.Unwritten = r.write()
 	return r, nil
-}
-
-// Imply adds [Search.Implied] to the search in dir, which an earlier release has run without it. It rewrites the
-// reports of the search from the stored verdicts of its clusters.
-func Imply(dir string) (Result, error) {
-	r, err := Load(dir)
-	if err != nil {
-		return r, err
-	}
-	r.Implied = true
-	for i := range r.Clusters {
-		c := &r.Clusters[i]
-		if c.Dir == "" {
-			continue
-		}
-		c.Lasted = lengthOf(c.Dir)
-		if c.Report, err = rundir.LoadVerdict(c.Dir); err != nil {
-			return r, err
-		}
-	}
-	r.Report = r.combine()
-	return r, errors.Join(rundir.WriteJSON(filepath.Join(dir, FileClusters), r), r.write())
 }

@@ -15,6 +15,7 @@ import (
 	"coup/internal/judge/clusters"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/outcome"
+	"coup/internal/results/migrate"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
@@ -47,7 +48,7 @@ type Result struct {
 }
 
 func newResult(s Search) Result {
-	return Result{Schema: schema, KeepGoing: s.KeepGoing, Workers: s.Workers, Duration: s.Setup.Options.Duration,
+	return Result{Schema: migrate.Clusters.Version, KeepGoing: s.KeepGoing, Workers: s.Workers, Duration: s.Setup.Options.Duration,
 		Repeat: s.Setup.Options.Repeat, Known: s.Setup.KnownFailures(), started: s.Now(), Grows: s.Grows,
 		Implied: s.Implied}
 }

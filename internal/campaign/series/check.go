@@ -6,6 +6,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/internal/results/migrate"
 	"coup/internal/results/rundir"
 )
 
@@ -15,10 +16,10 @@ const maxRuns = 1_000_000
 // Check returns the report of the sweep in dir, after it has passed each run that was kept to check. The other runs
 // keep their stored verdicts.
 func Check(dir string, check func(dir string) (checker.Report, error)) (r Report, err error) {
-	if err := rundir.ReadBounded(filepath.Join(dir, FileReport), "runs", maxRuns, &r); err != nil {
+	err = rundir.ReadBounded(filepath.Join(dir, FileReport), "runs", maxRuns, migrate.Sweep.Into(&r))
+	if err != nil {
 		return r, fmt.Errorf("%s: %w", FileReport, err)
 	}
-	r.Complete = r.Complete || r.Verdict == record.Pass // earlier releases did not store it
 	for i := range r.Runs {
 		run := &r.Runs[i]
 		kept, err := rundir.Latest(filepath.Join(dir, filepath.FromSlash(run.In), fmt.Sprint(run.Seed), "runs"))

@@ -8,6 +8,7 @@ import (
 
 	"coup/checker/record"
 	"coup/internal/plaintext"
+	"coup/internal/results/migrate"
 	"coup/internal/spec"
 )
 
@@ -25,7 +26,7 @@ func (s Series) Failed(runs string) (seeds []uint64, err error) {
 		var r Report
 		data, err := plaintext.ReadFile(file)
 		if err == nil {
-			err = json.Unmarshal(data, &r)
+			err = json.Unmarshal(data, migrate.Sweep.Into(&r))
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read the seeds that failed earlier: %s: %w", file, err)

@@ -20,6 +20,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge/outcome"
 	"coup/internal/process"
+	"coup/internal/results/migrate"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/internal/spec"
@@ -73,7 +74,7 @@ type Run struct {
 
 // A Report is the result of all runs, stored as sweep.json.
 type Report struct {
-	Schema      int            `json:"schema"` // 1
+	Schema      int            `json:"schema"`
 	Environment string         `json:"environment"`
 	System      string         `json:"system,omitempty"` // empty for raftnode
 	Settings    spec.Key       `json:"settings,omitempty"`
@@ -114,8 +115,9 @@ func (s Series) Run(stopCtx, killCtx context.Context, onRun func(done int, r Run
 }
 
 func (s Series) empty() Report {
-	return Report{Schema: 1, Environment: s.Environment, System: s.System, Verdict: record.Inconclusive,
-		First: s.First, Faults: map[string]int{}, Runs: []Run{}, Settings: s.Settings}
+	return Report{Schema: migrate.Sweep.Version, Environment: s.Environment, System: s.System,
+		Verdict: record.Inconclusive,
+		First:   s.First, Faults: map[string]int{}, Runs: []Run{}, Settings: s.Settings}
 }
 
 func (r *Report) add(one Run) {

@@ -17,6 +17,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/plaintext"
 	"coup/internal/results/failurerecord"
+	"coup/internal/results/migrate"
 	"coup/internal/results/rundir"
 	"coup/internal/spec"
 )
@@ -27,7 +28,7 @@ const Dir = "shards"
 // A Record holds a shard's result. It is written when the shard starts and again when it ends, so that a killed shard
 // can be detected. A batch also writes it after each cell.
 type Record struct {
-	Schema  int       `json:"schema"` // 1
+	Schema  int       `json:"schema"`
 	Shard   Shard     `json:"shard"`
 	Command []string  `json:"command"` // coup's arguments for the whole sweep, without --shard and --results
 	Program string    `json:"program"` // SHA-256 of the coup binary
@@ -87,7 +88,7 @@ func (r Record) Write(results string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	r.Schema = 1
+	r.Schema = migrate.Shard.Version
 	return rundir.WriteJSON(r.path(results), r)
 }
 
@@ -161,10 +162,10 @@ func read(path string) (r Record, err error) {
 	if err != nil {
 		return r, err
 	}
-	if err := plaintext.RewordJSON(json.Unmarshal(text, &r)); err != nil {
+	if err := plaintext.RewordJSON(json.Unmarshal(text, migrate.Shard.Into(&r))); err != nil {
 		return r, fmt.Errorf("%s: %w", path, err)
 	}
-	if r.Schema != 1 || r.Shard.Of < 1 || r.Shard.Number < 1 || r.Shard.Number > r.Shard.Of || len(r.Command) == 0 {
+	if r.Shard.Of < 1 || r.Shard.Number < 1 || r.Shard.Number > r.Shard.Of || len(r.Command) == 0 {
 		return r, fmt.Errorf("%s is not a shard record that this version of coup can read", path)
 	}
 	if !filepath.IsLocal(filepath.FromSlash(r.Batch)) {

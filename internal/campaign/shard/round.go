@@ -66,7 +66,7 @@ func (r *Record) next(results string) string {
 		if err != nil {
 			continue
 		}
-		round, _ := strconv.Atoi(other.Round) // records of older versions have no round
+		round, _ := strconv.Atoi(other.Round) // 0 if it has no number
 		if round > latest {
 			latest, began, done = round, time.Time{}, false
 		}

@@ -27,11 +27,11 @@ func (k *soaking) releaseMembers(ctx context.Context, evidence bool) error {
 	}
 	ids, err := c.ReleaseRemoved(ctx)
 	if !evidence {
-		k.former = append(k.former, ids...)
+		k.released = append(k.released, ids...)
 	}
 	logs := filepath.Join(k.report.Dir, "nodes")
-	for ; len(k.former) > maxFormerLogs; k.former = k.former[1:] {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(logs, k.former[0])))
+	for ; len(k.released) > maxFormerLogs; k.released = k.released[1:] {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(logs, k.released[0])))
 	}
 	if k.kept == 0 {
 		for _, node := range k.session.Cluster().Nodes() {

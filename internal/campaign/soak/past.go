@@ -14,6 +14,7 @@ import (
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/plaintext"
+	"coup/internal/results/migrate"
 	"coup/internal/results/rundir"
 )
 
@@ -22,7 +23,7 @@ import (
 // the end. A window therefore reads only a few of them, however long the soak lasts. If there are too many, thin drops
 // some evenly, so that the remainder still spans the whole soak.
 type past struct {
-	Schema int          `json:"schema"` // 1
+	Schema int          `json:"schema"`
 	Places []remembered `json:"places"`
 	// Thinned is true if places have been dropped.
 	Thinned   bool     `json:"thinned,omitempty"`
@@ -130,11 +131,11 @@ func (k *soaking) savePast() error {
 	if !k.dataOutlives() {
 		return nil
 	}
-	k.past.Schema = 1
+	k.past.Schema = migrate.SoakPast(k.Options.System).Version
 	return rundir.WriteState(filepath.Join(k.report.Dir, filePast), k.past)
 }
 
-// loadPast reads the file that savePast wrote. If a soak from an older version has no such file, it starts empty.
+// loadPast reads the file that savePast wrote. If there is no such file, it starts empty.
 func (k *soaking) loadPast() error {
 	path := filepath.Join(k.report.Dir, filePast)
 	text, err := plaintext.ReadFile(path)
@@ -142,10 +143,7 @@ func (k *soaking) loadPast() error {
 		return nil // a fresh cluster holds no earlier data
 	}
 	if err == nil {
-		err = plaintext.RewordJSON(json.Unmarshal(text, &k.past))
-	}
-	if err == nil && k.past.Schema != 1 {
-		err = fmt.Errorf("it has schema %d; this program reads schema 1", k.past.Schema)
+		err = plaintext.RewordJSON(json.Unmarshal(text, migrate.SoakPast(k.Options.System).Into(&k.past)))
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)

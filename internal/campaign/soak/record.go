@@ -17,15 +17,13 @@ import (
 	"coup/history"
 	"coup/internal/judge"
 	"coup/internal/plaintext"
+	"coup/internal/results/migrate"
 	"coup/internal/results/rundir"
 	"coup/internal/secret"
 )
 
 // A soak appends a line to rundir.FileWindows when it starts, after each window, when it ends, and when it is resumed.
 // The results of all finished windows therefore survive a kill.
-
-// recordSchema is the version of the records. Version 2 added Reason.Gap, the tested time and the remainders.
-const recordSchema = 2
 
 // A soakFile is one line of rundir.FileWindows. Exactly one of its pointers is set.
 type soakFile struct {
@@ -38,7 +36,7 @@ type soakFile struct {
 
 type startRecord struct {
 	At     time.Time     `json:"at"`
-	Window time.Duration `json:"window_ns"` // 0 in records of earlier versions
+	Window time.Duration `json:"window_ns"` // 0 if it is unknown
 	Always []string      `json:"always,omitempty"`
 	Info   rundir.Info   `json:"info"`
 	Origin Origin        `json:"origin,omitzero"`
@@ -60,6 +58,8 @@ type windowRecord struct {
 	Plan   []record.Plan  `json:"plan"`
 	Since  time.Duration  `json:"since_ns"`        // soak time at which the window's clock was zero
 	Early  bool           `json:"early,omitempty"` // it ended early; addInterrupted handles it if the soak is resumed
+	// Gaps has, by their text, the gaps of the reasons that the window's run.json stores without one.
+	Gaps map[string]string `json:"gaps,omitempty"`
 }
 
 // endRecord holds the results that do not belong to any window.
@@ -73,7 +73,7 @@ type endRecord struct {
 
 // appendRecord appends a record and syncs it to disk.
 func (k *soaking) appendRecord(line soakFile) error {
-	line.Schema = recordSchema
+	line.Schema = migrate.SoakRecords().Version
 	text, err := json.Marshal(line)
 	if err != nil {
 		return err
@@ -94,15 +94,12 @@ func readRecords(path string) (lines []soakFile, err error) {
 	}
 	defer file.Close()
 	whole := wholeLines(file)
+	records := migrate.SoakRecords()
 	for whole.Scan() {
 		var r soakFile
-		if err := plaintext.RewordJSON(json.Unmarshal(whole.Bytes(), &r)); err != nil {
+		if err := plaintext.RewordJSON(json.Unmarshal(whole.Bytes(), records.Into(&r))); err != nil {
 			return nil, fmt.Errorf("%s, line %d: %w", path, len(lines)+1, err)
 		}
-		if r.Schema < 1 || r.Schema > recordSchema {
-			return nil, fmt.Errorf("%s has schema %d; this program reads up to %d", path, r.Schema, recordSchema)
-		}
-		r.migrate()
 		lines = append(lines, r)
 	}
 	if err := whole.Err(); err != nil {

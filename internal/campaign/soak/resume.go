@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -155,8 +156,8 @@ func (k *soaking) continueAfter(ended *endRecord) {
 }
 
 // searchRest searches what the nodes of a killed soak had logged since its last search, and returns the matches.
-// checked means that they belong to an unfinished window instead. A soak of an earlier release has not recorded which
-// lines a fault excuses.
+// checked means that they belong to an unfinished window instead. Without stored patterns, it is unknown which lines a
+// fault excuses.
 func (k *soaking) searchRest(checked bool) (*exits.Logs, judge.Remainder, error) {
 	rules := k.info.Check.Processes
 	logs := exits.OpenLogs(k.report.Dir, rules.Patterns)
@@ -181,7 +182,7 @@ func Resumable(dir string) error {
 	}
 	var o runner.Options
 	if err := json.Unmarshal(lines[0].Begun.Info.Options, &o); err != nil || lines[0].Begun.Window == 0 {
-		return errors.New("it was recorded by another version")
+		return errors.New("its record lacks its options or the length of its windows")
 	}
 	if lines[0].Begun.Replay {
 		return errors.New("it is a replay")
@@ -215,7 +216,10 @@ func (k *soaking) load(ctx context.Context) (ended *endRecord, err error) {
 	}
 	k.begun, k.info, k.first = lines[0].Begun.At, lines[0].Begun.Info, 1
 	k.replays = lines[0].Begun.Replay
-	k.judge.MaxOutage, k.course = k.info.Check.MaxGap, report.LoadCourse(dir)
+	k.judge.MaxOutage = k.info.Check.MaxGap
+	if k.course, err = report.LoadCourse(dir); err != nil {
+		return nil, err
+	}
 	if k.again {
 		if err := plaintext.RewordJSON(json.Unmarshal(k.info.Options, &k.Options)); err != nil {
 			return nil, fmt.Errorf("%s: the options: %w", dir, err)
@@ -250,7 +254,9 @@ func (k *soaking) load(ctx context.Context) (ended *endRecord, err error) {
 				if w.Report, err = k.recheck(ctx, w.Dir); err != nil {
 					return nil, err
 				}
-				line.migrate() // run.json has stored findings
+				for j, r := range w.Report.Reasons {
+					w.Report.Reasons[j].Gap = cmp.Or(r.Gap, w.Gaps[r.Text])
+				}
 				k.noteLostLogs(w.Report)
 			}
 			if w.Early && (i+1 < resumed || !k.again) { // the soak was resumed after it, or is being resumed

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"encoding/json"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"coup/history"
 	"coup/internal/judge"
 	"coup/internal/judge/exits"
+	"coup/internal/results/migrate"
 	"coup/internal/results/report"
 )
 
@@ -87,10 +89,13 @@ func TestRecordsOfSchema1AreMigrated(t *testing.T) {
 		r.Reasons = append(r.Reasons, record.Reason{Verdict: record.Inconclusive, Checker: checker.NameCoverage,
 			Text: text})
 	}
-	line.migrate()
+	text, err := json.Marshal(line)
+	require.NoError(t, err)
+	require.NoError(t, json.Unmarshal(text, migrate.SoakRecords().Into(&line)))
 	require.Equal(t, time.Minute, line.Window.Tested)
 	for i, gap := range []string{facts.GapCoverage, "", facts.GapUnfinished} {
 		require.Equal(t, gap, r.Reasons[i].Gap)
+		require.Equal(t, gap, line.Window.Gaps[r.Reasons[i].Text])
 	}
 }
 
@@ -116,7 +121,9 @@ func TestResumingRemovesTheInterruptedWindowFromTheChart(t *testing.T) {
 	k.course.Add(e, time.Minute)
 	require.NoError(t, k.course.Store(k.report.Dir))
 	resumeAndEnd(t, k)
-	require.Equal(t, want, report.LoadCourse(k.report.Dir))
+	stored, err := report.LoadCourse(k.report.Dir)
+	require.NoError(t, err)
+	require.Equal(t, want, stored)
 }
 
 func TestSkippedFaultsAreRestored(t *testing.T) {

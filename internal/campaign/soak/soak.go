@@ -51,8 +51,8 @@ type Soak struct {
 	Replay *Replay // nil unless the soak repeats a failure of another one
 }
 
-// An Origin holds what a resumed soak must know about its first command, besides the options. It is empty in the
-// records of earlier releases.
+// An Origin holds what a resumed soak must know about its first command, besides the options. Each field is
+// empty if it is unknown.
 type Origin struct {
 	Subject *failurerecord.Subject `json:"subject,omitempty"`
 	Known   []checker.KnownFailure `json:"known_failures,omitempty"` // the content of --known
@@ -275,6 +275,7 @@ func newReport(dir string) Report {
 func (k *soaking) publish() error {
 	slices.SortStableFunc(k.report.Reasons, func(a, b record.Reason) int { return record.Compare(a.Verdict, b.Verdict) })
 	k.report.Whole, k.report.Judged = k.total.whole(k.report), k.total.windows
+	report.NoteDamagedCourse(k.report.Dir, k.report.Whole.Scope)
 	k.report.Repeat, k.report.Seed = k.Options.Repeat, k.Options.Seed
 	k.report.Recovery, k.report.DistinctFailures = k.report.Whole.Recovery, k.report.Whole.DistinctFailures
 	k.report.Endpoints = k.info.Endpoints
@@ -341,7 +342,7 @@ type soaking struct {
 	meter    *meter // nil until the cluster is started
 	rotation rotation
 	program  *pinned.Files
-	former   []string // the released members whose logs are still there, oldest first
+	released []string // the released members whose logs are still there, oldest first
 	judge    judge.Soak
 	retried  map[string]int // by fault type, the windows in a row that began with its coverage gap
 	past     past
@@ -450,7 +451,8 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, setup runner.Setup
 	}
 	w.Verdict = outcome.OfReasons("", reasons).Verdict
 	k.unwritten = errors.Join(k.unwritten,
-		k.appendRecord(soakFile{Window: &windowRecord{w, checked, info.Plan, since, ctx.Err() != nil}}))
+		k.appendRecord(soakFile{Window: &windowRecord{Window: w, Report: checked, Plan: info.Plan, Since: since,
+			Early: ctx.Err() != nil}}))
 	kept := k.kept
 	err = errors.Join(k.addWindow(w, info.Plan), k.session.ShortenLogs(maxLogSize), k.savePast())
 	if k.over {

@@ -166,7 +166,8 @@ func TestAKilledSoakLeavesItsWindows(t *testing.T) {
 		w := Window{Number: n + 1, Took: time.Minute, OK: 30, Dir: "/gone"}
 		checked := checker.Report{Stats: stats.Stats{OK: 30}, Coverage: progress.Coverage{Rows: []progress.CoverageRow{row}}}
 		require.NoError(t,
-			written.appendRecord(soakFile{Window: &windowRecord{w, checked, plan, time.Duration(n) * time.Minute, false}}))
+			written.appendRecord(soakFile{Window: &windowRecord{Window: w, Report: checked, Plan: plan,
+				Since: time.Duration(n) * time.Minute}}))
 	}
 	found, err := Check(t.Context(), dir)
 	require.NoError(t, err)

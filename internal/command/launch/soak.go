@@ -84,7 +84,7 @@ func (r *Run) rulesOf(name string, faults []string) string {
 	broken := slices.Concat(described.Broken, added)
 	rules := fmt.Appendf(nil, "%q %q %q %q %v %v %v %v", broken, t.ExpectedErrors, systems.Consistency(system),
 		described.Isolation(), systems.QueueGuarantee(system), t.Failover, t.Start, t.MaxClockOffset)
-	if len(t.Witnesses) > 0 || t.QuorumLossExit != "" { // other files keep the digests of earlier releases
+	if len(t.Witnesses) > 0 || t.QuorumLossExit != "" { // unused keys must not change a stored digest
 		rules = fmt.Appendf(rules, " %q %q", t.Witnesses, t.QuorumLossExit)
 	}
 	if len(described.AcceptedDoubts) > 0 {
@@ -111,7 +111,7 @@ func (r *Run) Resumable(dir string) error {
 		return fmt.Errorf("start, environment, files or image has changed in %s, so it would test another system", o.System)
 	}
 	now, before := r.rulesOf(o.System, o.Faults), recorded.Origin.Rules
-	if now != "" && before != "" && now != before && r.rulesOf(o.System, nil) != before { // older digests omit upgrades
+	if now != "" && before != "" && now != before && r.rulesOf(o.System, nil) != before { // a digest may omit upgrades
 		return fmt.Errorf("broken, expected_errors, witnesses, quorum_loss_exit, optional_logs, a guarantee or a "+
 			"limit has changed in %s, or in the file of an upgrade: restore it, or start a new soak",
 			o.System)
@@ -119,7 +119,7 @@ func (r *Run) Resumable(dir string) error {
 	return nil
 }
 
-// LoadSoak adopts the settings of a soak to resume, and removes its former cluster.
+// LoadSoak adopts the settings of a soak to resume, and removes what is left of its cluster.
 func (r *Run) LoadSoak(ctx context.Context, dir string) (e testbed.Environment, recorded soak.Soak, err error) {
 	refuse := func(err error) error {
 		return usage.Errorf("--resume: %s cannot be resumed: %w", terminal.RelativePath(dir), err)

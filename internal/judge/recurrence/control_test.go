@@ -3,7 +3,6 @@ package recurrence
 import (
 	"encoding/json"
 	"os"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,7 +18,7 @@ func TestACauseIsOfferedOnlyAfterAControl(t *testing.T) {
 		Suspects: []checker.Suspect{{Fault: "sql-reindex+load"}}}
 	after := func(succeeded int, shown ...checker.Failure) []checker.KnownFailure {
 		found := []checker.Failure{skew, skew}
-		applyControl(t, found, checker.Report{Stats: stats.Stats{OK: succeeded}, DistinctFailures: shown})
+		applyControl(found, checker.Report{Stats: stats.Stats{OK: succeeded}, DistinctFailures: shown})
 		return failure.Offer(found)
 	}
 	require.Empty(t, failure.Offer([]checker.Failure{skew}))
@@ -36,9 +35,9 @@ func TestAnEntryIsOfferedOnce(t *testing.T) {
 		Suspects: []checker.Suspect{{ID: 1}}}
 	found := []checker.Failure{one, one}
 	found[1].Signature = "responses: b"
-	Control{Schema: 1, Operations: 9}.Apply(found)
+	applyStored(t, `{"schema": 1, "operations": 9}`, found)
 	require.Len(t, failure.Offer(found), 3)
-	Control{Schema: 1, Operations: 9, Signatures: []string{"objects: G2-item"}}.Apply(found)
+	applyStored(t, `{"schema": 1, "operations": 9, "signatures": ["objects: G2-item"]}`, found)
 	require.Len(t, failure.Offer(found), 3)
 	require.NotEmpty(t, failure.Offer(found)[0].Causes)
 	require.Empty(t, failure.Offer(found)[1].Causes)
@@ -49,7 +48,7 @@ func TestAControlWithAnotherErrorNumberDoesNotClearTheSuspect(t *testing.T) {
 		Suspects: []checker.Suspect{{ID: 1}}}
 	found := []checker.Failure{full, full}
 	found[1].Title = "page: errno 5"
-	applyControl(t, found, checker.Report{Stats: stats.Stats{OK: 9}, DistinctFailures: found[1:]})
+	applyControl(found, checker.Report{Stats: stats.Stats{OK: 9}, DistinctFailures: found[1:]})
 	require.False(t, found[0].NeedsNoFault)
 	require.True(t, found[1].NeedsNoFault)
 }
@@ -57,30 +56,29 @@ func TestAControlWithAnotherErrorNumberDoesNotClearTheSuspect(t *testing.T) {
 func TestAStoredControlOfVersionOneStillApplies(t *testing.T) {
 	text, err := os.ReadFile("testdata/control-1.json")
 	require.NoError(t, err)
-	var stored Control
-	require.NoError(t, json.Unmarshal(text, &stored))
 	suspects := []checker.Suspect{{ID: 1}}
 	found := []checker.Failure{
 		{Title: "page: errno 5", Signature: "crash: page: errno *", Suspects: suspects},
 		{Title: "page: errno 28", Signature: "crash: page: errno *", Suspects: suspects},
 		{Signature: "stale value", Suspects: suspects},
 	}
-	stored.Apply(found)
+	applyStored(t, string(text), found)
 	for i, f := range found {
 		require.True(t, f.Controlled, i)
 		require.Equal(t, i == 0, f.NeedsNoFault, i)
 	}
 }
 
-// applyControl applies a control to some failures, and checks that a record of version 1 has the same effect.
-func applyControl(t *testing.T, found []checker.Failure, run checker.Report) {
-	earlier, migrated := ControlOf(run), slices.Clone(found)
-	earlier.Schema = 1
-	earlier.Apply(migrated)
+func applyStored(t *testing.T, text string, found []checker.Failure) {
+	var stored Control
+	require.NoError(t, json.Unmarshal([]byte(text), ControlFormat(found).Into(&stored)))
+	stored.Apply(found)
+}
+
+func applyControl(found []checker.Failure, run checker.Report) {
 	c := ControlOf(run)
 	for _, f := range found {
 		c.Add(f, NoFaults.Judge(f, run, true))
 	}
 	c.Apply(found)
-	require.Equal(t, found, migrated)
 }

@@ -26,6 +26,7 @@ import (
 	"coup/history"
 	"coup/internal/judge"
 	"coup/internal/plaintext"
+	"coup/internal/results/migrate"
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
 )
@@ -164,7 +165,7 @@ func At(dir string) Run {
 		var soak struct {
 			Begun struct{ Info about }
 		}
-		hasInfo = json.Unmarshal(line, &soak) == nil
+		hasInfo = json.Unmarshal(line, migrate.SoakRecords().Into(&soak)) == nil
 		info = soak.Begun.Info
 	}
 	if hasInfo {
@@ -210,7 +211,7 @@ func At(dir string) Run {
 		r.Why = checked.Reasons[max(gave, 0)].Text
 	}
 	if checked.DistinctFailures == nil && !r.series {
-		checked.DistinctFailures = judge.RecordedFailures(dir, checked.Reasons) // an earlier release checked it
+		checked.DistinctFailures = judge.RecordedFailures(dir, checked.Reasons) // the verdict has only reasons
 	}
 	r.setFailures(checked.DistinctFailures)
 	r.Gap = checked.Stats.Gap.Length()
@@ -291,7 +292,7 @@ func Find(results, name string) (Run, error) {
 		found[0].Name, found[1].Name)
 }
 
-// recovery returns the recovery times by fault type. For reports of older runs, it computes them from the individual
+// recovery returns the recovery times by fault type. If the report lacks them, it computes them from the individual
 // faults.
 func recovery(r checker.Report) []stats.Recovery {
 	if r.Recovery == nil {

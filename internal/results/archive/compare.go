@@ -134,7 +134,7 @@ func faultOf(f Figure) string {
 	return ""
 }
 
-// measure calls addFigure with each figure of a run. For older runs that did not store the faults' impact, it computes
+// measure calls addFigure with each figure of a run. If its verdict lacks the faults' impact, it computes
 // that from their records.
 func measure(r Run, addFigure func(Figure, float64)) error {
 	v, err := rundir.LoadVerdict(r.Dir)

@@ -68,7 +68,7 @@ func GroupFailures(runs []Run) []FailureGroup {
 }
 
 // Failures returns the entries of a record that have shown since a time, the most urgent first. It adds the groups of
-// the runs whose failures the record lacks, such as those of Go tests and of earlier releases.
+// the runs whose failures the record lacks, such as those of Go tests and those that precede it.
 func Failures(record *failurerecord.Record, runs []Run, since time.Time) []FailureGroup {
 	all, rest := []FailureGroup{}, GroupFailures(runs)
 	for _, e := range record.Sorted(time.Time{}) {

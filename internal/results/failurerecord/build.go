@@ -135,7 +135,7 @@ func (s Subject) Identify(dir string) Build {
 	case info.Environment == "sim":
 		simulator := s.SimulatorBuild()
 		b.Digest, b.Commit = simulator.Digest, simulator.Commit
-	case info.Build == "" && info.Program != nil: // the program of a cell may be an earlier release
+	case info.Build == "" && info.Program != nil: // the run has not recorded its build
 		b.Digest = digest(info.Program.SHA256, b.Version)
 	case info.Environment == "docker" && s.Image != "" && info.Build != "":
 		b.Version = s.Image

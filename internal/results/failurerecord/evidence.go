@@ -176,7 +176,7 @@ func (r *Record) unusedEvidence() (names []string) {
 // A shard's passes count only if it knows of the latest sighting.
 func (r *Record) Adopt(shard *Record, round time.Time) {
 	for _, theirs := range shard.Entries {
-		if theirs.Imported() {
+		if theirs.CommandOnly() {
 			continue
 		}
 		e := cmp.Or(r.Find(theirs.Subject(), theirs.Failure()), first(r.of(theirs.System), func(e *Entry) bool {

@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"coup/checker"
 	"coup/internal/plaintext"
+	"coup/internal/results/migrate"
 )
 
 var errDamaged = errors.New("the record of failures is damaged")
@@ -41,14 +41,13 @@ func Load(results string) (*Record, error) {
 	if err != nil {
 		return r, fmt.Errorf("%s: %w", file.Name(), err)
 	}
-	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("[")) {
-		err = r.decodeCommands(text)
-	} else if err = r.decode(text); err != nil && !json.Valid(text) {
+	text = migrate.FailureRecord(text, processStart, 2*maxEntries)
+	if err = r.decode(text); err != nil && !json.Valid(text) {
 		_ = r.decode(withoutMalformedEntries(text)) // err already has the first problem
 	}
-	if r.Format > format {
+	if r.Format > migrate.FailureRecordVersion {
 		return &Record{results: results}, fmt.Errorf("%s has format %d, but this release reads up to %d: upgrade coup",
-			file.Name(), r.Format, format)
+			file.Name(), r.Format, migrate.FailureRecordVersion)
 	}
 	r.forgetMissingEvidence()
 	if err != nil {
@@ -79,19 +78,19 @@ func (r *Record) decode(text []byte) (problem error) {
 		case "since":
 			scalar = &r.Since
 		case "failures":
-			r.Entries, err = decodeList(value, maxEntries, (*Entry).valid)
+			r.Entries, err = decodeList(value, r.Format, maxEntries, (*Entry).valid)
 		case "systems":
-			r.Systems, err = decodeList(value, maxSystems, func(h *History) bool { return h != nil })
+			r.Systems, err = decodeList(value, r.Format, maxSystems, func(h *History) bool { return h != nil })
 		case "trend":
-			r.Trend, err = decodeList[Round](value, maxRounds, nil)
+			r.Trend, err = decodeList[Round](value, r.Format, maxRounds, nil)
 		case "counted":
-			r.Counted, err = decodeList[string](value, maxCounted, nil)
+			r.Counted, err = decodeList[string](value, r.Format, maxCounted, nil)
 		}
 		if err = cmp.Or(err, d.Decode(scalar)); err != nil && problem == nil {
 			problem = fmt.Errorf("%.40q: %w", key, err)
 		}
 	}
-	if problem == nil && (r.Format != format || !json.Valid(text)) {
+	if problem == nil && (r.Format < 1 || !json.Valid(text)) {
 		return errors.New("it is incomplete")
 	}
 	return problem
@@ -118,8 +117,8 @@ func withoutMalformedEntries(text []byte) []byte {
 }
 
 // decodeList returns the valid elements of the array at the start of text, and why the first other one was skipped.
-// valid may be nil.
-func decodeList[T any](text []byte, limit int, valid func(T) bool) (list []T, problem error) {
+// format is that of the record. valid may be nil.
+func decodeList[T any](text []byte, format, limit int, valid func(T) bool) (list []T, problem error) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	token, err := d.Token()
 	if token == nil {
@@ -138,7 +137,8 @@ func decodeList[T any](text []byte, limit int, valid func(T) bool) (list []T, pr
 			return list, err
 		}
 		var element T
-		if tooManyTokens(raw) || json.Unmarshal(raw, &element) != nil || valid != nil && !valid(element) {
+		if tooManyTokens(raw) || json.Unmarshal(migrate.FailureRecordElement(format, raw), &element) != nil ||
+			valid != nil && !valid(element) {
 			problem = cmp.Or(problem, fmt.Errorf("element %d is invalid", number))
 			continue
 		}
@@ -180,22 +180,4 @@ func (r *Record) forgetMissingEvidence() {
 			e.Reproducer.Bytes = 0
 		}
 	}
-}
-
-// decodeCommands reads format 1.
-func (r *Record) decodeCommands(text []byte) error {
-	type command struct {
-		Name, Program string
-		Command       []string
-		Passed        int
-	}
-	commands, err := decodeList(text, maxEntries, func(c command) bool { return len(c.Command) > 0 })
-	for _, c := range commands {
-		r.add(&Entry{Samples: []checker.Failure{{Title: c.Name}},
-			Reproducer: Reproducer{Command: c.Command, Cell: c.Command, Program: c.Program, Passes: c.Passed}})
-	}
-	if err == nil && !json.Valid(text) {
-		return errors.New("it is incomplete")
-	}
-	return err
 }

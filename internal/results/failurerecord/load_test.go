@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/internal/results/migrate"
 )
 
 func TestDamageCostsOnlyItsOwnEntry(t *testing.T) {
@@ -57,7 +58,7 @@ func TestDamageCostsOnlyItsOwnEntry(t *testing.T) {
 func TestASyntaxErrorCostsOnlyItsOwnEntry(t *testing.T) {
 	results := t.TempDir()
 	path := filepath.Join(results, File)
-	whole := Record{Format: format, Counted: []string{"a test"}}
+	whole := Record{Format: migrate.FailureRecordVersion, Counted: []string{"a test"}}
 	for _, id := range []string{"0000000a", "0000000b", "0000000c"} {
 		whole.Entries = append(whole.Entries, &Entry{ID: id, Samples: []checker.Failure{{Signature: "a"}}})
 	}
@@ -96,5 +97,5 @@ func TestARecordOfAnEarlierReleaseLosesNothing(t *testing.T) {
 	require.ElementsMatch(t, []State{Known, Fixed}, states)
 	after, err := os.ReadFile(filepath.Join(results, File))
 	require.NoError(t, err)
-	require.JSONEq(t, string(before), string(after))
+	require.JSONEq(t, strings.Replace(string(before), `"format": 2`, `"format": 3`, 1), string(after))
 }

@@ -100,7 +100,7 @@ func inBoth(a, b []string) []string {
 
 // of returns the entries of a system.
 func (r *Record) of(s System) []*Entry {
-	return slices.DeleteFunc(slices.Clone(r.Entries), func(e *Entry) bool { return e.System != s || e.Imported() })
+	return slices.DeleteFunc(slices.Clone(r.Entries), func(e *Entry) bool { return e.System != s || e.CommandOnly() })
 }
 
 // configuredAs returns the entries that were found in the system and the configuration of a subject.

@@ -40,7 +40,7 @@ type System struct {
 // A History sums up the tests of one system.
 type History struct {
 	System
-	Path   string    `json:"path,omitempty"` // see Subject; of the latest test, and empty before release 0.9
+	Path   string    `json:"path,omitempty"` // see Subject; of the latest test, and empty if it is unknown
 	Runs   int       `json:"runs"`           // without replays
 	Latest time.Time `json:"latest_round"`   // see Test.Round
 	// Injected counts, by fault type, the tests in which it was proven active.
@@ -120,8 +120,8 @@ func (e *Entry) Subject() Subject {
 	return Subject{System: e.System, Settings: p.Settings, Declared: p.Declared, Program: p.Program}
 }
 
-// Imported reports whether the entry comes from format 1, which had only the command that failed.
-func (e *Entry) Imported() bool { return e.Failure().Signature == "" }
+// CommandOnly reports whether the entry has no signature, but only the command that failed.
+func (e *Entry) CommandOnly() bool { return e.Failure().Signature == "" }
 
 // State returns the state of an entry in the round that began at a time. The zero time stands for the latest round of
 // its system.
@@ -136,7 +136,7 @@ func (r *Record) State(e *Entry, round time.Time) State {
 		return Back
 	case listed:
 		return Known
-	case !e.Imported() && !e.First.At.Before(round):
+	case !e.CommandOnly() && !e.First.At.Before(round):
 		return New
 	}
 	return Open

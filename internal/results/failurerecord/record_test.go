@@ -14,6 +14,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/internal/results/migrate"
 	"coup/internal/spec"
 )
 
@@ -207,14 +208,14 @@ func TestOtherFormats(t *testing.T) {
 	require.NoError(t, err)
 	r, err := Load(results)
 	require.NoError(t, err)
-	require.Equal(t, format, r.Format)
+	require.Equal(t, migrate.FailureRecordVersion, r.Format)
 	require.Equal(t, []string{"run", "--seed=5"}, r.Entries[0].Reproducer.Command)
 	replay(r, 1, "", Undecided, 9)
 	require.Len(t, r.Entries, 1, "only passes retire a command")
 	replay(r, 1, "", Passed, 1)
 	require.Empty(t, r.Entries)
 
-	results, _ = update(`{"format":3,"failures":7}`)
+	results, _ = update(`{"format":4,"failures":7}`)
 	_, err = Load(results)
 	require.ErrorContains(t, err, "upgrade coup", "it is left as it is")
 

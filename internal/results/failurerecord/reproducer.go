@@ -88,7 +88,7 @@ func (r *Record) Replayed(replay Replay) {
 		p.Undecided = 0
 	}
 	switch {
-	case e.Imported():
+	case e.CommandOnly():
 		if replay.Outcome == Passed {
 			p.Passes++
 		}

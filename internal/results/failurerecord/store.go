@@ -11,14 +11,12 @@ import (
 	"time"
 
 	"coup/internal/process"
+	"coup/internal/results/migrate"
 	"coup/internal/results/rundir"
 )
 
 // File is the name of the record in a results directory.
 const File = "failed-before.json"
-
-// format is the version of File. Format 1 was a list of the commands that had failed in batches.
-const format = 2
 
 // The limits of a record.
 const (
@@ -64,7 +62,7 @@ func Update(results string, change func(*Record)) error {
 		r.Since = processStart
 	}
 	change(r)
-	r.Format = format
+	r.Format = migrate.FailureRecordVersion
 	r.enforceLimits()
 	if err := r.write(filepath.Join(results, File)); err != nil {
 		return errors.Join(damage, fmt.Errorf("the record of failures cannot be updated: %w", err))

@@ -102,7 +102,7 @@ func describe(r *failurerecord.Record, e *failurerecord.Entry, v View) Failure {
 	sample, p := e.Failure(), e.Reproducer
 	f := Failure{ID: e.ID, State: r.State(e, v.Round), System: nameOf(r, e.System), Title: sample.Title,
 		Signature: sample.Signature, Known: sample.Known, Steps: p.Steps, sample: sample, evidence: r.Evidence(e),
-		system: e.System, Showed: !e.Imported() && !e.Last.At.Before(cmp.Or(v.Round, r.History(e.System).Latest))}
+		system: e.System, Showed: !e.CommandOnly() && !e.Last.At.Before(cmp.Or(v.Round, r.History(e.System).Latest))}
 	fact := func(label, text string) {
 		if text != "" {
 			f.Facts = append(f.Facts, []string{label, text})
@@ -179,8 +179,8 @@ func replays(e *failurerecord.Entry) string {
 		say("It showed in %d of %s on builds that had it.", p.Hits, format.Of(p.Hits+p.Misses, "replay"))
 	}
 	switch passes, runs, ok := e.Required(); {
-	case e.Imported():
-		say("An earlier release recorded only its command.")
+	case e.CommandOnly():
+		say("Only its command was recorded.")
 	case e.Fixed != nil:
 		say("On a changed build, %s in a row passed.", format.Of(p.Passes, "replay"))
 	case !p.Exists():

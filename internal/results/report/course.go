@@ -3,7 +3,11 @@ package report
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
 	"math"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -12,6 +16,7 @@ import (
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/plaintext"
+	"coup/internal/results/migrate"
 	"coup/internal/results/rundir"
 )
 
@@ -50,17 +55,53 @@ const (
 // fileCourse stores a soak's Course, which cannot be recomputed once the windows' records are removed.
 const fileCourse = "course.json"
 
-// Store writes the Course to the soak's directory.
-func (c *Course) Store(dir string) error { return rundir.WriteJSON(filepath.Join(dir, fileCourse), c) }
+// fileDamagedCourse is the name under which a fileCourse that cannot be read is kept.
+const fileDamagedCourse = "course.damaged.json"
 
-// LoadCourse reads the Course that Store wrote. If that fails it returns an empty one, since the verdict of a finished
-// soak does not depend on it.
-func LoadCourse(dir string) (c Course) {
-	text, err := plaintext.ReadFile(filepath.Join(dir, fileCourse))
-	if err != nil || json.Unmarshal(text, &c) != nil || c.Width < shortest || len(c.Stretches) > mostStretches {
-		return Course{}
+// courseFile is the content of fileCourse.
+type courseFile struct {
+	Schema int `json:"schema"`
+	Course
+}
+
+// Store writes the Course to the soak's directory.
+func (c *Course) Store(dir string) error {
+	return rundir.WriteJSON(filepath.Join(dir, fileCourse), courseFile{migrate.SoakCourse.Version, *c})
+}
+
+// LoadCourse reads the Course that Store wrote, which is empty if there is none. It sets a damaged file aside, since the
+// windows can be checked without it; see [NoteDamagedCourse].
+func LoadCourse(dir string) (Course, error) {
+	path := filepath.Join(dir, fileCourse)
+	text, err := plaintext.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return Course{}, nil
 	}
-	return c
+	var c Course
+	if err == nil {
+		err = json.Unmarshal(text, migrate.SoakCourse.Into(&c))
+	}
+	if _, unknown := errors.AsType[*migrate.VersionError](err); unknown {
+		return Course{}, fmt.Errorf("%s: %w", path, err)
+	}
+	if err != nil || c.Width < shortest && len(c.Stretches) > 0 || len(c.Stretches) > mostStretches {
+		return Course{}, os.Rename(path, filepath.Join(dir, fileDamagedCourse))
+	}
+	if c.Width < shortest { // nothing has been added
+		c.Width = 0
+	}
+	return c, nil
+}
+
+// NoteDamagedCourse adds a warning to the scope of the soak in dir if it has lost measurements. scope may be nil.
+func NoteDamagedCourse(dir string, scope *record.Scope) {
+	if _, err := os.Stat(filepath.Join(dir, fileDamagedCourse)); err != nil || scope == nil {
+		return
+	}
+	note := fmt.Sprintf("%s was damaged, and is now %s. The chart and the check for growth lack what it had measured.",
+		fileCourse, fileDamagedCourse)
+	scope.Note(note)
+	record.Warn(scope, note)
 }
 
 // Add adds a run. at is the time on the Course's axis at which the run's clock was zero.

@@ -2,6 +2,9 @@ package report
 
 import (
 	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -71,7 +74,9 @@ func TestACourseAddsUpAndStaysSmall(t *testing.T) {
 
 		dir := t.TempDir()
 		require.NoError(t, c.Store(dir))
-		require.Equal(t, c, LoadCourse(dir), "a soak that goes on must not lose what it drew")
+		loaded, err := LoadCourse(dir)
+		require.NoError(t, err)
+		require.Equal(t, c, loaded, "a soak that goes on must not lose what it drew")
 
 		var page bytes.Buffer
 		end := each(60)
@@ -101,4 +106,26 @@ func TestLatenciesAreCountedByTheirLength(t *testing.T) {
 	some.add(bucketOf(time.Hour), 1)
 	some.add(bucketOf(0), 1)
 	require.Greater(t, some.share(1), time.Minute)
+}
+
+// Catches a soak that loses its measurements without a word, or overwrites those of a later release.
+func TestAnUnreadableCourseIsNotDroppedSilently(t *testing.T) {
+	dir := t.TempDir()
+	load := func(text string) (Course, error) {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, fileCourse), []byte(text), 0o644))
+		return LoadCourse(dir)
+	}
+	c, err := load(`{"width_ns": 1000000000, "stretches": [{}]}`)
+	require.NoError(t, err)
+	require.Len(t, c.Stretches, 1)
+	_, err = load(`{"schema": 99}`)
+	require.ErrorContains(t, err, "upgrade coup")
+	var scope record.Scope
+	NoteDamagedCourse(dir, &scope)
+	require.Zero(t, scope)
+	_, err = load(`{"width_ns": 10`)
+	require.NoError(t, err)
+	require.FileExists(t, filepath.Join(dir, fileDamagedCourse))
+	NoteDamagedCourse(dir, &scope)
+	require.Contains(t, fmt.Sprint(scope), "course.json was damaged")
 }

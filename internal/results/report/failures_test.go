@@ -55,7 +55,8 @@ func TestReportsShowAFailureWithItsSuspect(t *testing.T) {
 	}
 
 	require.NoError(t, os.WriteFile(filepath.Join(run.Dir(), rundir.FileMinimized), []byte(
-		`{"signature": "crash: panic: <b>boom</b>", "reproduced": true, "finished": true, "faults": [{"id": 4}]}`), 0o644))
+		`{"schema": 1, "signature": "crash: panic: <b>boom</b>", "reproduced": true, "finished": true,
+		"faults": [{"id": 4}]}`), 0o644))
 	checked, err = Check(t.Context(), run.Dir())
 	require.NoError(t, err)
 	require.True(t, checked.DistinctFailures[0].Suspects[0].Confirmed)

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -75,11 +74,8 @@ func modified(path string) time.Time {
 
 var unsafeInFileName = regexp.MustCompile(`[^A-Za-z0-9@._-]+`)
 
-// maxImported is the number of files of version 1 that a new coverage file takes over.
-const maxImported = 5
-
 // openCoverage opens the coverage file that all builds of the system share, in a results directory. If there is none
-// yet, it imports the latest files of version 1, of which each build had its own.
+// yet, it imports the files that single builds have left there.
 func (b systemBuild) openCoverage(results string) (*crashpoint.Coverage, error) {
 	dir := filepath.Join(results, "crash-points")
 	name, _, _ := strings.Cut(b.system, "@") // a version is a build
@@ -90,21 +86,6 @@ func (b systemBuild) openCoverage(results string) (*crashpoint.Coverage, error) 
 	if !errors.Is(missing, fs.ErrNotExist) {
 		return coverage, err
 	}
-	prefix := unsafeInFileName.ReplaceAllString(filepath.Base(b.system), "_") + "-"
-	old, _ := fs.Glob(os.DirFS(dir), prefix+strings.Repeat("[0-9a-f]", len(b.program))+".json") // the pattern is valid
-	slices.SortFunc(old, func(x, y string) int {
-		return modified(filepath.Join(dir, x)).Compare(modified(filepath.Join(dir, y)))
-	})
-	for i, file := range old {
-		build, path := strings.TrimSuffix(file[len(prefix):], ".json"), filepath.Join(dir, file)
-		if build == b.program && modified(path).After(b.changed) {
-			build = b.id
-		} else if i < len(old)-maxImported {
-			continue
-		} else {
-			build = "v1-" + build
-		}
-		err = errors.Join(err, coverage.Import(path, build))
-	}
-	return coverage, err
+	system := unsafeInFileName.ReplaceAllString(filepath.Base(b.system), "_")
+	return coverage, errors.Join(err, coverage.Import(system, b.program, b.changed))
 }

@@ -41,7 +41,8 @@ func TestTodaysCommandLineFindsItsSoak(t *testing.T) {
 
 // Catches a soak that loses its measurements, which cannot be computed again.
 func TestASoakKeepsItsMeasurements(t *testing.T) {
-	course := report.LoadCourse(only(t, unpack(t, "04ec85d7-soak"), "results/runs/soak/*"))
+	course, err := report.LoadCourse(only(t, unpack(t, "04ec85d7-soak"), "results/runs/soak/*"))
+	require.NoError(t, err)
 	require.NotEmpty(t, course.Stretches)
 	require.NotZero(t, course.Growth)
 }

@@ -34,6 +34,11 @@ var layers = [][]string{
 
 // exceptions lists the imports that run against the order.
 var exceptions = []string{
+	// Every reader of a stored file passes it through the migrations.
+	"internal/judge imports internal/results/migrate",
+	"internal/judge/recurrence imports internal/results/migrate",
+	"cluster/crashpoint imports internal/results/migrate/coverage",
+	"systems/endpoints imports internal/results/migrate",
 	// The judge is a function of a stored record, which contains the results of the judge's subpackages.
 	"internal/judge imports internal/results/rundir",
 	// A system file lists known failures, and a mistake in a signature is reported when the file is read.

@@ -3,20 +3,22 @@ package docker
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
-	"io"
 	"os"
+	"os/user"
 	"path/filepath"
 	"strings"
 
 	"github.com/containerd/errdefs"
-	"github.com/docker/cli/cli/config"
 	contexts "github.com/docker/cli/cli/context"
 	endpoint "github.com/docker/cli/cli/context/docker"
 	"github.com/docker/cli/cli/context/store"
 	"github.com/docker/cli/opts"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
+
+	"coup/internal/plaintext"
 )
 
 // dial connects to the daemon that the docker command would use, and negotiates the newest API version that both sides
@@ -44,12 +46,11 @@ func daemonOptions() ([]client.Opt, error) {
 		e := endpoint.Endpoint{EndpointMeta: endpoint.EndpointMeta{Host: host}}
 		return e.ClientOpts()
 	}
-	file := config.LoadDefaultConfigFile(io.Discard)
-	name := cmp.Or(os.Getenv("DOCKER_CONTEXT"), file.CurrentContext, "default")
+	name := cmp.Or(os.Getenv("DOCKER_CONTEXT"), currentContext(), "default")
 	if host != "" || name == "default" {
 		return fromVariables(host)
 	}
-	known := store.New(config.ContextStoreDir(), store.NewConfig(
+	known := store.New(filepath.Join(configDir(), "contexts"), store.NewConfig(
 		func() any { return &map[string]any{} },
 		store.EndpointTypeGetter(endpoint.DockerEndpoint, func() any { return &endpoint.EndpointMeta{} }),
 	))
@@ -68,6 +69,24 @@ func daemonOptions() ([]client.Opt, error) {
 	return e.ClientOpts()
 }
 
+// configDir returns the docker command's configuration directory.
+func configDir() string {
+	home, _ := os.UserHomeDir()
+	if account, err := user.Current(); home == "" && err == nil { // a service may have no HOME
+		home = account.HomeDir
+	}
+	return cmp.Or(os.Getenv("DOCKER_CONFIG"), filepath.Join(home, ".docker"))
+}
+
+// currentContext returns the context that `docker context use` has selected, or "". The docker command's own reader
+// would link its credential helpers into every test that imports couptest.
+func currentContext() string {
+	var config struct{ CurrentContext string }
+	text, _ := plaintext.ReadConfig(filepath.Join(configDir(), "config.json"))
+	_ = json.Unmarshal(text, &config)
+	return config.CurrentContext
+}
+
 // fromVariables configures a client from the environment, as the docker command does without a context. Certificates
 // are used only if DOCKER_TLS_VERIFY or DOCKER_TLS is set. They are read from DOCKER_CERT_PATH, or by default from the
 // configuration directory.
@@ -81,7 +100,7 @@ func fromVariables(host string) ([]client.Opt, error) {
 	e := endpoint.Endpoint{EndpointMeta: endpoint.EndpointMeta{Host: address, SkipTLSVerify: secure && !verified}}
 	if secure {
 		place := func(name string) string {
-			return filepath.Join(cmp.Or(os.Getenv(client.EnvOverrideCertPath), config.Dir()), name)
+			return filepath.Join(cmp.Or(os.Getenv(client.EnvOverrideCertPath), configDir()), name)
 		}
 		certificate, key := place("cert.pem"), place("key.pem")
 		if _, err := os.Stat(certificate); os.IsNotExist(err) {

@@ -1,7 +1,9 @@
 package docker
 
 import (
+	"crypto/sha256"
 	"encoding/pem"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -9,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/docker/cli/cli/config"
+	"github.com/moby/moby/client"
 	"github.com/stretchr/testify/require"
 )
 
@@ -20,9 +22,8 @@ func TestDaemonDiscoveryMatchesDockerCLI(t *testing.T) {
 	defer plain.Close()
 	defer secure.Close()
 	at := func(s *httptest.Server) string { return s.Listener.Addr().String() }
-	dir, before := t.TempDir(), config.Dir()
-	config.SetDir(dir)
-	defer config.SetDir(before)
+	dir := t.TempDir()
+	t.Setenv("DOCKER_CONFIG", dir)
 	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw})
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "ca.pem"), authority, 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "config.json"), []byte(`{"auths": `), 0o600))
@@ -48,4 +49,21 @@ func TestDaemonDiscoveryMatchesDockerCLI(t *testing.T) {
 			require.Equal(t, "1.52", c.ClientVersion())
 		})
 	}
+}
+
+func TestTheCurrentContextSelectsTheDaemon(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("DOCKER_CONFIG", dir)
+	t.Setenv("DOCKER_HOST", "")
+	t.Setenv("DOCKER_CONTEXT", "")
+	stored := filepath.Join(dir, "contexts", "meta", fmt.Sprintf("%x", sha256.Sum256([]byte("mine"))))
+	require.NoError(t, os.MkdirAll(stored, 0o700))
+	require.NoError(t, os.WriteFile(filepath.Join(stored, "meta.json"),
+		[]byte(`{"Name":"mine","Endpoints":{"docker":{"Host":"tcp://127.0.0.1:1"}}}`), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "config.json"), []byte(`{"currentContext":"mine"}`), 0o600))
+	options, err := daemonOptions()
+	require.NoError(t, err)
+	c, err := client.New(options...) // which does not connect
+	require.NoError(t, err)
+	require.Equal(t, "tcp://127.0.0.1:1", c.DaemonHost())
 }

@@ -11,7 +11,8 @@ import (
 )
 
 // A parser is a fast path for events in the form that Writer produces. It avoids encoding/json, which is ten times
-// slower. For any other input it falls back to Event.UnmarshalJSON, which defines the format and produces the errors.
+// slower, and would make `coup check` take seven times the CPU time. For any other input it falls back to
+// Event.UnmarshalJSON, which defines the format and produces the errors.
 type parser struct {
 	texts       map[string]string // interned strings, since keys, nodes and errors recur
 	annotations map[string]bool   // names of fields that other programs added, which are ignored

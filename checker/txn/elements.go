@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"coup/internal/format"
 )
 
 // An element is a value that was written to a key or read from it.
@@ -89,11 +91,4 @@ func shown(text string) string {
 }
 
 // shorten truncates text to fit on a line.
-func shorten(text string) string { return shortenTo(text, 60) }
-
-func shortenTo(text string, most int) string {
-	if runes := []rune(text); len(runes) > most {
-		return string(runes[:most-1]) + "…"
-	}
-	return text
-}
+func shorten(text string) string { return format.Shorten(text, 60) }

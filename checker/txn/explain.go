@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"coup/internal/format"
 )
 
 func clock(at time.Duration) string { return fmt.Sprintf("%.3f s", at.Seconds()) }
@@ -416,7 +418,7 @@ path{fill:none;stroke:var(--own);stroke-width:2}.w path,path.w{stroke:var(--wron
 		fmt.Fprintf(&b, `<rect x="%d" y="%d" width="%d" height="%d" rx="4"/>`+"\n", from, top, max(8, to-from), drawnBox)
 		fmt.Fprintf(&b, `<text class="t" x="%d" y="%d">T%d, %s</text><text x="%[1]d" y="%[5]d">%s</text>`+"\n",
 			drawnLeft+8, top+18, i+1, html.EscapeString(h.describeTransaction(txn)), top+36,
-			html.EscapeString(shortenTo(h.did(txn), 130)))
+			html.EscapeString(format.Shorten(h.did(txn), 130)))
 		below := top + drawnBox
 		if i+1 < len(order) {
 			fmt.Fprintf(&b, `<path d="M%d %dv%dm-4 -6l4 6l4 -6"/><text x="%d" y="%d">%s</text>`+"\n",

@@ -1,6 +1,7 @@
 package crashpoint
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,10 +11,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 	"unicode"
 
+	"coup/internal/atomicfile"
 	"coup/internal/plaintext"
 	"coup/internal/process"
 	"coup/internal/results/migrate/coverage"
@@ -163,15 +164,12 @@ func (c *Coverage) Save() error {
 // lockDirectory keeps other processes from saving coverage in dir. It gives up if the directory cannot be locked, or
 // if a stopped process holds the lock: a lost update only makes the search hit some points again.
 func lockDirectory(dir string) (unlock func()) {
-	const pause, tries = 5 * time.Millisecond, 1000
 	_ = os.MkdirAll(dir, 0o755) // replaceFile reports the error
 	file, err := os.Open(dir)
 	if err != nil {
 		return func() {}
 	}
-	for try := 0; try < tries && errors.Is(process.Lock(file), syscall.EWOULDBLOCK); try++ {
-		time.Sleep(pause)
-	}
+	_ = process.LockWithin(file, 5*time.Second)
 	return func() { _ = file.Close() }
 }
 
@@ -179,14 +177,5 @@ func replaceFile(path string, content []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	file, err := os.CreateTemp(filepath.Dir(path), ".new-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(file.Name())
-	_, err = file.Write(content)
-	if err := errors.Join(err, file.Close(), os.Chmod(file.Name(), 0o644)); err != nil {
-		return err
-	}
-	return os.Rename(file.Name(), path)
+	return atomicfile.Copy(path, 0o644, bytes.NewReader(content))
 }

@@ -236,7 +236,7 @@ func (f *follower) admits(s *source, size int64) bool {
 		return true
 	}
 	s.seek(size)
-	if !isText(s.anchor) && utf16Order(s.head()) == nil {
+	if !isText(s.anchor) && utf16Of(s.head()) == nil {
 		return false
 	}
 	if len(f.open) == maxOpen {
@@ -303,7 +303,7 @@ func (f *follower) copyRest(s *source) {
 			return // it has just been truncated, or its next character is incomplete
 		}
 		hole := len(text) - len(bytes.TrimLeft(text, "\x00"))
-		if hole > 0 && s.copied != nil && utf16Order(head) == nil {
+		if hole > 0 && s.copied != nil && utf16Of(head) == nil {
 			s.seek(s.offset + int64(hole)) // its writer has kept its offset through a truncation
 			continue
 		}

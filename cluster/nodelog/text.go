@@ -2,9 +2,10 @@ package nodelog
 
 import (
 	"bytes"
-	"encoding/binary"
 	"slices"
-	"unicode/utf16"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
 )
 
 // headBytes is how much of the start of a file or a line shows its kind. A binary record begins with a length or a
@@ -58,43 +59,30 @@ func quotesBinary(head, content []byte) bool {
 		!slices.ContainsFunc(head, isUnprintable) && !slices.ContainsFunc(content[:headBytes], isUnprintable)
 }
 
-// utf16Order returns the byte order of a file in UTF-16, given its first bytes, or nil for any other file. Without a
-// byte-order mark, the file must begin with ASCII.
-func utf16Order(head []byte) binary.ByteOrder {
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if len(head) >= 2 && order.Uint16(head) == byteOrderMark {
-			return order
-		}
-		ascii := len(head) == headBytes
-		for i := 0; ascii && i < headBytes; i += 2 {
-			unit := order.Uint16(head[i:])
-			ascii = unit <= '~' && !isControl(byte(unit))
-		}
-		if ascii {
-			return order
+const byteOrderMark = "\ufeff"
+
+// utf16Of returns the encoding of a file in UTF-16, given its first bytes, or nil for any other file. Without a
+// byte-order mark, the file must begin with ASCII. Such a log would otherwise pass for binary, and not be searched.
+func utf16Of(head []byte) encoding.Encoding {
+	for _, order := range []unicode.Endianness{unicode.LittleEndian, unicode.BigEndian} {
+		utf16 := unicode.UTF16(order, unicode.IgnoreBOM)
+		text, _ := utf16.NewDecoder().Bytes(head) // invalid input becomes U+FFFD
+		ascii := len(head) == headBytes && !slices.ContainsFunc(text, isUnprintable)
+		if ascii || bytes.HasPrefix(text, []byte(byteOrderMark)) {
+			return utf16
 		}
 	}
 	return nil
 }
 
-const byteOrderMark = 0xfeff
-
 // decode returns a part of a file in UTF-8, given the file's first bytes. used is the length of the raw bytes without
 // a last character that is incomplete.
 func decode(head, raw []byte) (text []byte, used int) {
-	order := utf16Order(head)
-	if order == nil {
+	utf16 := utf16Of(head)
+	if utf16 == nil {
 		return raw, len(raw)
 	}
-	var units []uint16
-	for ; used+2 <= len(raw); used += 2 {
-		unit := order.Uint16(raw[used:])
-		if beginsPair := unit >= 0xd800 && unit < 0xdc00; beginsPair && used+4 > len(raw) {
-			break
-		}
-		if unit != byteOrderMark {
-			units = append(units, unit)
-		}
-	}
-	return []byte(string(utf16.Decode(units))), used
+	text = make([]byte, 2*len(raw))
+	size, used, _ := utf16.NewDecoder().Transform(text, raw, false) // it fails only at an incomplete character
+	return bytes.ReplaceAll(text[:size], []byte(byteOrderMark), nil), used
 }

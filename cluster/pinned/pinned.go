@@ -15,6 +15,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"coup/internal/atomicfile"
 )
 
 var scriptExtensions = strings.Fields(".cjs .class .exs .jar .js .lua .mjs .php .pl .py .rb .sh .ts")
@@ -80,15 +82,10 @@ func copyFile(from, to string) error {
 	if err = errors.Join(err, os.MkdirAll(filepath.Dir(to), 0o755)); err != nil {
 		return err
 	}
-	target, err := os.OpenFile(to+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, info.Mode().Perm()|0o200)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(target, source)
-	if err = errors.Join(err, target.Sync(), target.Close()); err != nil {
-		return err
-	}
-	return os.Rename(target.Name(), to)
+	return atomicfile.Write(to, info.Mode().Perm()|0o200, func(target *os.File) error {
+		_, err := io.Copy(target, source)
+		return errors.Join(err, target.Sync())
+	})
 }
 
 // digest returns a hash of a file, or "" if it cannot be read.

@@ -15,6 +15,7 @@ import (
 	"coup/cluster/disk"
 	"coup/cluster/nodelog"
 	"coup/cluster/tree"
+	"coup/internal/atomicfile"
 )
 
 // maxLogSize is the maximum size of a node's log in bytes. It is more than a normal run writes, and keeps a soak test
@@ -64,16 +65,7 @@ func keepFile(path string, content io.Reader) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	part, err := os.CreateTemp(filepath.Dir(path), ".part-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(part.Name())
-	_, err = io.Copy(part, content)
-	if err = errors.Join(err, part.Chmod(0o755), part.Close()); err != nil {
-		return err
-	}
-	return os.Rename(part.Name(), path)
+	return atomicfile.Copy(path, 0o755, content)
 }
 
 // collect writes the node's logs, and its data if data is set, as a tar archive. The archive is compressed because

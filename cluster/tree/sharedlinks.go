@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"coup/internal/process"
 )
 
 // sharedName is the directory, in this process's working directory, through which the links of concurrent runs lead.
@@ -75,9 +77,7 @@ func (p *Publisher) withdrawShared(name string) {
 func exclusively(own string, change func()) {
 	if file, err := os.Open(own); err == nil {
 		defer file.Close()
-		for try := 0; try < 200 && unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB) == unix.EWOULDBLOCK; try++ {
-			time.Sleep(5 * time.Millisecond)
-		}
+		_ = process.LockWithin(file, time.Second)
 		// A child that is being started has a copy of the descriptor, so closing it may not release the lock.
 		defer func() { _ = unix.Flock(int(file.Fd()), unix.LOCK_UN) }()
 	}

@@ -2,7 +2,7 @@ package format
 
 import "unicode/utf8"
 
-// Shorten truncates text to at most width columns, ending with an ellipsis if anything was removed.
+// Shorten truncates text to at most width characters, ending with an ellipsis if anything was removed.
 func Shorten(text string, width int) string {
 	if utf8.RuneCountInString(text) <= width {
 		return text

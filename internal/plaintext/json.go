@@ -16,3 +16,11 @@ func RewordJSON(err error) error {
 	}
 	return err
 }
+
+// kinds describes each kind of value for error messages.
+var kinds = map[reflect.Kind]string{
+	reflect.String: "a string", reflect.Int: "a whole number, without quotation marks",
+	reflect.Float64: "a number, without quotation marks",
+	reflect.Bool:    "true or false", reflect.Slice: `a list, such as ["a", "b"]`, reflect.Map: "a table",
+	reflect.Struct: "a table",
+}

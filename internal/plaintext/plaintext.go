@@ -3,18 +3,17 @@
 package plaintext
 
 import (
-	"bufio"
 	"bytes"
-	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"strings"
 	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
 
+	utf "golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
 
@@ -70,75 +69,30 @@ func read(file fs.File, path string, limit int64) ([]byte, error) {
 // Decode is like NewReader, but for text in memory.
 func Decode(data []byte) ([]byte, error) { return io.ReadAll(NewReader(bytes.NewReader(data))) }
 
-// NewReader decodes UTF-8, or UTF-16 in either byte order, to UTF-8 without a byte-order mark. It converts "\r\n" and
-// "\r" to "\n". UTF-16 needs no byte-order mark if the text begins with an ASCII character, as all of this project's
-// formats do.
+// NewReader decodes UTF-8, or UTF-16 with a byte-order mark, to UTF-8 without a byte-order mark. It converts "\r\n" and
+// "\r" to "\n".
 //
-// Any other encoding causes an *Error, because guessing could silently change names. The exception is a truncated last
+// Any other encoding causes an error, because guessing could silently change names. The exception is a truncated last
 // character, as a killed writer leaves it, which is passed through unchanged.
 func NewReader(r io.Reader) io.Reader {
-	buffered := bufio.NewReaderSize(r, 64<<10)
-	head, _ := buffered.Peek(3) // the first read reports any error
-	var order binary.ByteOrder  // nil for UTF-8
-	switch {
-	case bytes.HasPrefix(head, []byte("\xef\xbb\xbf")):
-		buffered.Discard(3)
-	case len(head) < 2:
-	case head[0] == 0xff && head[1] == 0xfe:
-		order = binary.LittleEndian
-		buffered.Discard(2)
-	case head[0] == 0xfe && head[1] == 0xff:
-		order = binary.BigEndian
-		buffered.Discard(2)
-	case head[0] != 0 && head[1] == 0:
-		order = binary.LittleEndian
-	case head[0] == 0 && head[1] != 0:
-		order = binary.BigEndian
-	}
-	if order == nil {
-		return transform.NewReader(buffered, &cleaner{line: 1})
-	}
-	return transform.NewReader(buffered, transform.Chain(utf16Decoder{order: order}, &cleaner{line: 1}))
+	return transform.NewReader(r, transform.Chain(utf.BOMOverride(transform.Nop), &cleaner{line: 1}))
 }
 
-// A utf16Decoder converts UTF-16 to UTF-8. An unpaired surrogate or a truncated last character becomes U+FFFD. It
-// replaces golang.org/x/text/encoding/unicode, which would add six packages to every test that imports couptest.
-type utf16Decoder struct {
-	transform.NopResetter
-	order binary.ByteOrder
-}
-
-func (d utf16Decoder) Transform(dst, src []byte, atEOF bool) (written, read int, err error) {
-	for read < len(src) {
-		rest := src[read:]
-		r, size := unicode.ReplacementChar, min(2, len(rest))
-		if size == 2 {
-			r = rune(d.order.Uint16(rest))
-		}
-		switch surrogate := utf16.IsSurrogate(r); {
-		case !atEOF && (size < 2 || surrogate && len(rest) < 4):
-			return written, read, transform.ErrShortSrc
-		case surrogate && len(rest) < 4:
-			r = unicode.ReplacementChar
-		case surrogate:
-			if r = utf16.DecodeRune(r, rune(d.order.Uint16(rest[2:]))); r != unicode.ReplacementChar {
-				size = 4
-			}
-		}
-		if written+utf8.RuneLen(r) > len(dst) {
-			return written, read, transform.ErrShortDst
-		}
-		written, read = written+utf8.EncodeRune(dst[written:], r), read+size
-	}
-	return written, read, nil
-}
+var errUnmarked = errors.New("line 1 has a zero byte, like UTF-16 without a byte-order mark: save the file as UTF-8")
 
 // A cleaner validates UTF-8 and normalizes line endings.
-type cleaner struct{ line int }
+type cleaner struct {
+	line    int
+	started bool
+}
 
-func (c *cleaner) Reset() { c.line = 1 }
+func (c *cleaner) Reset() { *c = cleaner{line: 1} }
 
 func (c *cleaner) Transform(dst, src []byte, atEOF bool) (written, read int, err error) {
+	if !c.started && len(src) >= 2 && (src[0] == 0) != (src[1] == 0) {
+		return 0, 0, errUnmarked // which is valid UTF-8, so a parser would report something else
+	}
+	c.started = c.started || len(src) > 0
 	for read < len(src) {
 		if written == len(dst) {
 			return written, read, transform.ErrShortDst

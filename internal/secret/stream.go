@@ -4,9 +4,10 @@ import (
 	"errors"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
+
+	"coup/internal/atomicfile"
 )
 
 const (
@@ -95,14 +96,9 @@ func RedactFile(path string) (replaced bool, err error) {
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return false, err
 	}
-	redacted, err := os.CreateTemp(filepath.Dir(path), ".new-*")
-	if err != nil {
-		return false, err
-	}
-	defer os.Remove(redacted.Name())
-	_, err = copyRedacted(redacted, file)
-	if err = errors.Join(err, redacted.Chmod(0o644), redacted.Close()); err != nil {
-		return false, err
-	}
-	return true, os.Rename(redacted.Name(), path)
+	err = atomicfile.Write(path, 0o644, func(redacted *os.File) error {
+		_, err := copyRedacted(redacted, file)
+		return err
+	})
+	return err == nil, err
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"coup/internal/format/columns"
 	"coup/raftlab/sim"
 )
 
@@ -134,24 +135,7 @@ func helpSettings() string {
 }
 
 // wrap wraps text at width columns, without breaking words.
-func wrap(text string, width int) string {
-	var b strings.Builder
-	column := 0
-	for i, w := range strings.Fields(text) {
-		switch {
-		case i == 0:
-		case column+1+len(w) > width:
-			b.WriteByte('\n')
-			column = 0
-		default:
-			b.WriteByte(' ')
-			column++
-		}
-		b.WriteString(w)
-		column += len(w)
-	}
-	return b.String() + "\n"
-}
+func wrap(text string, width int) string { return strings.Join(columns.Wrap(text, width), "\n") + "\n" }
 
 func indented(text string) string {
 	return "  " + strings.ReplaceAll(strings.TrimSuffix(text, "\n"), "\n", "\n  ") + "\n"

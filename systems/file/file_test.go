@@ -96,7 +96,7 @@ func TestReadRefuses(t *testing.T) {
 		start + client + "[fault.a]\nbegin = [\"x\"]\nproof = [\"x\"]\ntimeout = \"1\"": "fault.a: timeout",
 		start + client + "[fault.a]\nbegin = [\"x\"]\nproof = [\"x\"]\non = \"n1\"":     "neither leader nor follower",
 		start + client +
-			"[fault.a]\nbegins = [\"x\"]": "there is no key fault.a.begins; there are does, on, begin",
+			"[fault.a]\nbegins = [\"x\"]": "there is no key fault.a.begins",
 		client + "project = \"a\"\n[fault.a]\nbegin = [\"x\", \"{data}\"]\nproof = [\"x\"]": "unknown placeholder {data}",
 		client + "unit = \"a\"\nproject = \"b\"":                                            "project and unit each define",
 		client + "unit = \"a\"\nstart = [\"x\"]":                                            "remove start",

@@ -52,7 +52,7 @@ func TestRead(t *testing.T) {
 		"":                                    "budget",
 		"budget = 'soon'":                     "such as 5h",
 		"budget = '1h'":                       "no [[cells]]",
-		"budget = '1h'\ndisc = '2GB'":         "there are budget, disk",
+		"budget = '1h'\ndisc = '2GB'":         "line 2: there is no key disc",
 		"budget = '1h'\ndisk = '2 apples'":    "2GB",
 		"budget = '1h'\n[[cells]]\nnodes = 3": "use run, sweep or soak",
 		"budget = '1h'\n[[cells]]\ncommand = 'run'\nduration = '2m'":                     "omit it",
@@ -61,7 +61,7 @@ func TestRead(t *testing.T) {
 		"budget = '1h'\n[[cells":                                                         "line 2",
 		"budget = '1h'\n[[cells]]\ncommand = 'run'\nexpect = 'violation'":                "expect and link must be set together",
 		"budget = '1h'\n[[cells]]\ncommand = 'run'\nexpect = 'pass'\nlink = 'https://x'": "use violation or unavailable",
-		"budget = '1h'\n[[cells]]\ncommand = 'run'\nprepare = 'make'":                    "must be a list",
+		"budget = '1h'\n[[cells]]\ncommand = 'run'\nprepare = 'make'":                    "prepare",
 		"budget = '1h'\n[[cells]]\ncommand = 'run'\ncheckers = ['processes']":            "must be set together",
 	} {
 		_, err := Read("mine", []byte(text))

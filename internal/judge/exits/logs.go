@@ -20,6 +20,7 @@ import (
 	"coup/checker/requests"
 	"coup/cluster"
 	"coup/cluster/nodelog"
+	"coup/internal/atomicfile"
 	"coup/internal/judge/crashlog"
 	"coup/internal/plaintext"
 )
@@ -115,11 +116,10 @@ func (l *Logs) Save() error {
 		return errors.Is(err, os.ErrNotExist)
 	})
 	text, err := json.Marshal(l.cursors)
-	file := filepath.Join(l.dir, FileCursors)
-	if err = errors.Join(err, os.WriteFile(file+".new", text, 0o644)); err != nil {
+	if err != nil {
 		return err
 	}
-	return os.Rename(file+".new", file)
+	return atomicfile.Copy(filepath.Join(l.dir, FileCursors), 0o644, bytes.NewReader(text))
 }
 
 // Search searches what the nodes have logged since the last search, except for sidecars. The files must hold

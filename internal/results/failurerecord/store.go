@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"coup/internal/atomicfile"
 	"coup/internal/process"
 	"coup/internal/results/migrate"
 	"coup/internal/results/rundir"
@@ -103,14 +104,9 @@ func move(from, to string) error {
 
 // write replaces the file at path. The caller holds the lock.
 func (r *Record) write(path string) error {
-	file, err := os.Create(path + ".new")
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(rundir.EncodeJSON(file, r), file.Sync(), file.Close()); err != nil {
-		return errors.Join(err, os.Remove(file.Name()))
-	}
-	return os.Rename(file.Name(), path)
+	return atomicfile.Write(path, 0o644, func(file *os.File) error {
+		return errors.Join(rundir.EncodeJSON(file, r), file.Sync())
+	})
 }
 
 // lockPatience is enough for another process to copy the largest evidence.
@@ -124,14 +120,10 @@ func lock(results string) (io.Closer, error) {
 	if err != nil {
 		return nil, err
 	}
-	for deadline := time.Now().Add(lockPatience); ; time.Sleep(10 * time.Millisecond) {
-		if err = process.Lock(file); err == nil {
-			return file, nil
-		}
-		if !process.IsContended(err) || time.Now().After(deadline) {
-			return nil, errors.Join(fmt.Errorf("lock %s: %w", file.Name(), err), file.Close())
-		}
+	if err := process.LockWithin(file, lockPatience); err != nil {
+		return nil, errors.Join(fmt.Errorf("lock %s: %w", file.Name(), err), file.Close())
 	}
+	return file, nil
 }
 
 // enforceLimits drops the least urgent entries and evidence that do not fit.

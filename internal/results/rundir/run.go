@@ -14,6 +14,7 @@ import (
 
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/atomicfile"
 	"coup/internal/format"
 	"coup/nemesis"
 )
@@ -241,17 +242,5 @@ func encodeIndented(w io.Writer, v any) error {
 
 // WriteWhole atomically replaces a file with the output of write.
 func WriteWhole(path string, write func(io.Writer) error) error {
-	file, err := os.CreateTemp(filepath.Dir(path), ".new-*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(file.Name())
-	err = write(file)
-	if err == nil {
-		err = file.Chmod(0o644)
-	}
-	if err = errors.Join(err, file.Close()); err != nil {
-		return fmt.Errorf("writing %s: %w", path, err)
-	}
-	return os.Rename(file.Name(), path)
+	return atomicfile.Write(path, 0o644, func(file *os.File) error { return write(file) })
 }

@@ -4,10 +4,9 @@
 // # Access
 //
 // coup starts one kubectl proxy on a Unix socket in a private directory, and sends it plain HTTP. client-go would add
-// 37 MB to the program, while kubectl already reads the user's kubeconfig and runs its credential plugins. Starting
-// kubectl is expensive, so even exec streams go through that one process, as WebSockets. But it dials those directly,
-// so behind an HTTP or SOCKS proxy each stream gets a kubectl exec of its own. Requests are retried after timeouts,
-// throttling and server errors. A watch that ends for any reason is followed by a new list.
+// 37 MB to the program, while kubectl already reads the user's kubeconfig and runs its credential plugins. Each exec
+// stream is a kubectl exec of its own, because kubectl proxy cannot carry one through an HTTP or SOCKS proxy. Requests
+// are retried after timeouts, throttling and server errors. A watch that ends for any reason is followed by a new list.
 //
 // Each node has a goroutine that compares the latest state of its pod with what should be there, so no missed event
 // matters. A successor is the new pod with the same name, or else one with the same volume claim. If the node has to

@@ -111,7 +111,7 @@ func (l *link) connect(ctx context.Context) (*relay.Tunnel, error) {
 	if tunnel, err := l.stream(); err == nil {
 		return tunnel, nil
 	}
-	far, err := l.api.Exec(ctx, l.pod, l.server, helperCommand(helper.Relay), true)
+	far, err := l.api.Exec(l.pod, l.server, helperCommand(helper.Relay), true)
 	if err != nil {
 		return nil, err
 	}

@@ -273,7 +273,7 @@ const maxOutput = 16 << 20
 func (n *node) Command(words, _ []string) func(context.Context) (string, error) {
 	return func(ctx context.Context) (string, error) {
 		p := n.state().pod
-		running, err := n.cluster.api.Exec(ctx, p, n.mainContainer(p), words, false)
+		running, err := n.cluster.api.Exec(p, n.mainContainer(p), words, false)
 		if err != nil {
 			return "", err
 		}

@@ -20,7 +20,6 @@ import (
 
 	"github.com/hashicorp/yamux"
 	"github.com/stretchr/testify/require"
-	"golang.org/x/net/websocket"
 
 	"coup/cluster"
 	"coup/cluster/kubernetes/helper"
@@ -77,7 +76,8 @@ func newStandIn(t *testing.T, names ...string) (*standIn, *Environment) {
 	t.Cleanup(server.Close)
 	return s, &Environment{Pods: cluster.Pods{Context: "test", Namespace: "test", Labels: "app=store", HelperImage: "coup",
 		Ptrace: true}, connect: func() *kubeapi.Client {
-		return kubeapi.New(func(context.Context) (net.Conn, error) { return net.Dial("tcp", server.Listener.Addr().String()) })
+		dial := func(context.Context) (net.Conn, error) { return net.Dial("tcp", server.Listener.Addr().String()) }
+		return kubeapi.New(dial, s.exec)
 	}}
 }
 
@@ -194,7 +194,6 @@ func (s *standIn) handler() http.Handler {
 	ofPod("GET "+base+"/pods/{pod}/log", func(p *fakePod, w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, "2026-01-01T00:00:00.5Z started in %s\n", p.UID)
 	})
-	ofPod("GET "+base+"/pods/{pod}/exec", (*fakePod).exec)
 	ofPod("DELETE "+base+"/pods/{pod}", (*fakePod).remove)
 	ofPod("POST "+base+"/pods/{pod}/eviction", (*fakePod).remove)
 	ofPod("PATCH "+base+"/pods/{pod}/ephemeralcontainers", func(p *fakePod, w http.ResponseWriter, r *http.Request) {
@@ -270,54 +269,43 @@ func (p *fakePod) write(what string, do func()) {
 	})
 }
 
-// execStream is the far end of an exec stream.
-type execStream struct {
-	Conn   *websocket.Conn
-	unread []byte
-}
+// A refusedStream reports its error only when it is used, as kubectl exec does.
+type refusedStream struct{ err error }
 
-func (s *execStream) Read(b []byte) (int, error) {
-	for len(s.unread) == 0 {
-		if err := websocket.Message.Receive(s.Conn, &s.unread); err != nil {
-			return 0, err
-		}
-		s.unread = s.unread[1:]
-	}
-	n := copy(b, s.unread)
-	s.unread = s.unread[n:]
-	return n, nil
-}
-
-func (s *execStream) Close() error { return s.Conn.Close() }
-
-func (s *execStream) Write(b []byte) (int, error) {
-	return len(b), websocket.Message.Send(s.Conn, append([]byte{1}, b...))
-}
+func (s refusedStream) Read([]byte) (int, error)  { return 0, s.err }
+func (s refusedStream) Write([]byte) (int, error) { return 0, s.err }
+func (s refusedStream) Close() error              { return nil }
 
 // exec serves a relay. Every port other than the control port responds with the pod's name.
-func (p *fakePod) exec(w http.ResponseWriter, r *http.Request) {
+func (s *standIn) exec(pod kubeapi.Pod, _ string, _ []string, _ bool) (io.ReadWriteCloser, error) {
+	p := s.pod(pod.Name)
 	var refusal kubeapi.StatusError
-	p.s.read(func() {
-		if p.s.offline {
+	s.read(func() {
+		switch {
+		case p == nil:
+			refusal = kubeapi.StatusError{Code: http.StatusNotFound, Message: fmt.Sprintf("pods %q not found", pod.Name)}
+		case s.offline:
 			refusal = kubeapi.StatusError{Code: http.StatusBadGateway, Message: "the kubelet does not respond"}
-		} else if len(p.s.refusals) > 0 {
-			refusal, p.s.refusals = p.s.refusals[0], p.s.refusals[1:]
+		case len(s.refusals) > 0:
+			refusal, s.refusals = s.refusals[0], s.refusals[1:]
 		}
 	})
 	if refusal.Code != 0 {
-		http.Error(w, refusal.Message, refusal.Code)
-		return
+		return refusedStream{&refusal}, nil
 	}
 	control := http.NewServeMux()
 	rpc.Serve(control, fakeHelper{p})
 	control.Handle("/packet/", http.StripPrefix("/packet", packet.Handler(p)))
-	websocket.Server{Handler: func(ws *websocket.Conn) {
-		config := yamux.DefaultConfig()
-		config.LogOutput = io.Discard
-		session, _ := yamux.Server(&execStream{Conn: ws}, config)
-		p.s.read(func() { p.s.streams = append(p.s.streams, session) })
-		_ = http.Serve(controlListener{session, p.Name}, control)
-	}}.ServeHTTP(w, r)
+	near, far := net.Pipe()
+	config := yamux.DefaultConfig()
+	config.LogOutput = io.Discard
+	session, err := yamux.Server(far, config)
+	if err != nil {
+		return nil, err
+	}
+	s.read(func() { s.streams = append(s.streams, session) })
+	go func() { _ = http.Serve(controlListener{session, pod.Name}, control) }()
+	return near, nil
 }
 
 type controlListener struct {

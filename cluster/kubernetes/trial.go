@@ -68,7 +68,7 @@ func (found *survey) try(ctx context.Context, api *kubeapi.Client, s cluster.Pod
 		return
 	}
 	found.add("stream", false, "exec reaches the helpers",
-		"check that `kubectl exec` works, and that every gateway before the API server passes WebSockets", noStream)
+		"check that `kubectl exec` works in the namespace", noStream)
 	if noStream != nil || found.privilege != privileged {
 		return
 	}

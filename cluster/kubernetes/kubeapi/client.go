@@ -1,5 +1,5 @@
-// Package kubeapi is a small client for the Kubernetes API. It sends all requests through one `kubectl proxy`, which
-// reads the user's kubeconfig and runs its credential plugins.
+// Package kubeapi is a small client for the Kubernetes API. It sends all requests through one `kubectl proxy`, and runs
+// commands with `kubectl exec`. kubectl reads the user's kubeconfig and runs its credential plugins.
 package kubeapi
 
 import (
@@ -15,7 +15,6 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"coup/cluster"
@@ -36,27 +35,26 @@ const (
 
 // A Client sends requests to one API server. It is safe for concurrent use.
 type Client struct {
+	Exec ExecFunc
+
 	http   *http.Client
 	close  func()
 	output process.Tail // of kubectl and its credential plugins
-
-	kubeContext string
-	proxied     func() bool // see isProxied
 }
 
 // Open returns a client for a context of the user's kubeconfig. An empty name means the current context.
 func Open(kubeContext string) *Client {
 	p := &proxy{kubeContext: kubeContext}
-	c := New(p.dial)
+	c := New(p.dial, func(pod Pod, container string, command []string, stdin bool) (io.ReadWriteCloser, error) {
+		return execWithKubectl(kubeContext, pod, container, command, stdin)
+	})
 	c.close, c.output.Size, p.output = p.close, maxKept, &c.output
-	c.kubeContext, c.proxied = kubeContext, sync.OnceValue(func() bool { return isProxied(kubeContext) })
 	return c
 }
 
 // New returns a client for a server that speaks plain HTTP and needs no credentials.
-func New(dial func(context.Context) (net.Conn, error)) *Client {
-	direct := func() bool { return false }
-	return &Client{close: func() {}, proxied: direct, http: &http.Client{Transport: &http.Transport{
+func New(dial func(context.Context) (net.Conn, error), exec ExecFunc) *Client {
+	return &Client{close: func() {}, Exec: exec, http: &http.Client{Transport: &http.Transport{
 		DialContext:        func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
 		DisableCompression: true, MaxIdleConnsPerHost: 16,
 	}}}

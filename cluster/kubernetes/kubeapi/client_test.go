@@ -1,10 +1,8 @@
 package kubeapi
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -16,7 +14,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"golang.org/x/net/websocket"
 )
 
 func serve(t *testing.T, handler http.Handler) *Client {
@@ -24,7 +21,7 @@ func serve(t *testing.T, handler http.Handler) *Client {
 	t.Cleanup(server.Close)
 	return New(func(ctx context.Context) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", server.Listener.Addr().String())
-	})
+	}, nil)
 }
 
 func TestOnlyTemporaryErrorsAreRetried(t *testing.T) {
@@ -110,48 +107,13 @@ func TestAMirrorSaysWhyItIsStale(t *testing.T) {
 	require.EqualError(t, err, "Unauthorized (kubectl's latest output: please log in)")
 }
 
-func TestExecCarriesStreamsAndTheExitStatus(t *testing.T) {
-	client := serve(t, websocket.Server{Handler: func(ws *websocket.Conn) {
-		var message []byte
-		for websocket.Message.Receive(ws, &message) == nil && string(message[1:]) != "exit" {
-			_ = websocket.Message.Send(ws, []byte("\x02complaint"))
-			_ = websocket.Message.Send(ws, append([]byte{stdoutChannel}, message[1:]...))
-		}
-		if status := ws.Request().FormValue("command"); status != "" {
-			_ = websocket.Message.Send(ws, []byte("\x03"+status))
-		}
-	}})
-	for status, check := range map[string]func(error){
-		`{"status":"Success"}`: func(err error) { require.NoError(t, err) },
-		`{"status":"Failure","message":"exit code 3"}`: func(err error) {
-			require.Equal(t, &ExitError{"exit code 3", "complaintcomplaintcomplaint"}, err)
-		},
-		"": func(err error) { require.ErrorContains(t, err, "ended before the command did") },
-	} {
-		p, err := client.Exec(t.Context(), Pod{Metadata: Metadata{Name: "p", Namespace: "test"}}, "c", []string{status}, true)
-		require.NoError(t, err)
-		for _, size := range []int{5, 300, 70_000} { // one for each encoding of a frame's length
-			sent, echo := bytes.Repeat([]byte("abcde"), size/5), make([]byte, size)
-			_, err = p.Write(sent)
-			require.NoError(t, err)
-			_, err = io.ReadFull(p, echo)
-			require.NoError(t, err)
-			require.Equal(t, sent, echo)
-		}
-		_, _ = io.WriteString(p, "exit")
-		_, err = io.ReadAll(p)
-		check(err)
-		require.NoError(t, p.Close())
-	}
-}
-
 func TestKubectlsComplaintIsReportedAtOnce(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the stand-in for kubectl is a shell script")
 	}
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "kubectl"),
-		[]byte("#!/bin/sh\necho \"error: no context $5\" >&2; exit 1\n"), 0o755))
+		[]byte("#!/bin/sh\necho \"error: no context $4\" >&2; exit 1\n"), 0o755))
 	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 	client := Open("staging")
 	defer client.Close()

@@ -1,92 +1,37 @@
 package kubeapi
 
 import (
-	"bufio"
-	"context"
-	"crypto/rand"
-	"encoding/base64"
-	"encoding/binary"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
-	"net/url"
+	"os"
+	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
+	"time"
+
+	"coup/cluster"
+	"coup/internal/process"
 )
 
-// The channels of an exec stream. Each WebSocket message begins with the number of its channel.
-const (
-	stdinChannel = iota
-	stdoutChannel
-	stderrChannel
-	statusChannel
-)
+// maxKept is how much of kubectl's standard error is kept, in bytes.
+const maxKept = 4096
 
-// The WebSocket opcodes of RFC 6455.
-const (
-	opContinuation = 0x0
-	opBinary       = 0x2
-	opClose        = 0x8
-	opPing         = 0x9
-	opPong         = 0xa
-)
+// An ExecFunc starts a command in a container. Reading the result returns the command's standard output, and writing
+// goes to its standard input. Read returns io.EOF once the command has succeeded, an *ExitError if it has failed, and a
+// *StatusError if it could not be started or the stream broke. Close does not end a command that ignores its input.
+type ExecFunc func(p Pod, container string, command []string, stdin bool) (io.ReadWriteCloser, error)
 
-const (
-	maxFrame = 16 << 20
-	maxKept  = 4096 // bytes of standard error, and of the status
-)
-
-// A Process is a command that runs in a container. Reading returns its standard output, and writing goes to its
-// standard input. Read returns io.EOF once it has succeeded, and an *ExitError if it has failed.
-type Process struct {
-	conn   io.ReadWriteCloser
-	frames *bufio.Reader
-
-	channel        int // of the current message; -1 until its first byte has arrived
-	unread         []byte
-	stderr, status []byte
-
-	writing sync.Mutex
-}
-
-// An ExitError reports that a command could not be started, or that it exited with an error.
+// An ExitError reports that a command exited with an error.
 type ExitError struct{ Message, Stderr string }
 
 func (e *ExitError) Error() string { return e.Message }
 
-// Exec starts a command in a container, and returns streams that behave like a Process. ctx limits only the start.
-// Behind a proxy, a failure to start shows only in the first read.
-func (c *Client) Exec(ctx context.Context, p Pod, container string, command []string, stdin bool) (io.ReadWriteCloser,
-	error) {
-	if c.proxied() {
-		return execWithKubectl(c.kubeContext, p, container, command, stdin)
-	}
-	query := url.Values{"container": {container}, "command": command, "stdin": {fmt.Sprint(stdin)},
-		"stdout": {"true"}, "stderr": {"true"}}
-	header := http.Header{}
-	header.Set("Connection", "Upgrade")
-	header.Set("Upgrade", "websocket")
-	header.Set("Sec-WebSocket-Version", "13")
-	header.Set("Sec-WebSocket-Key", base64.StdEncoding.EncodeToString([]byte(rand.Text()[:16])))
-	header.Set("Sec-WebSocket-Protocol", "v4.channel.k8s.io")
-	response, err := c.send(ctx, http.MethodGet, p.Path("exec")+"?"+query.Encode(), header, nil)
-	if err != nil {
-		return nil, err
-	}
-	conn, upgraded := response.Body.(io.ReadWriteCloser)
-	if !upgraded {
-		_ = response.Body.Close()
-		return nil, errors.New("the API server did not open a WebSocket for exec")
-	}
-	return &Process{conn: conn, frames: bufio.NewReaderSize(conn, 32<<10)}, nil
-}
-
-// goneMessages lists what the API server, the kubelet and the container runtimes say about a container that is gone.
+// goneMessages lists what kubectl, the API server, the kubelet and the runtimes say about a container that is gone.
 var goneMessages = []string{"is not valid for pod", "pod does not exist", "container not found", "CONTAINER_EXITED",
-	"container not running", "container is not created or running"}
+	"container not running", "container is not created or running", "in a completed pod"}
 
 // IsContainerGone reports whether Exec failed because the container no longer runs. The status code does not show that.
 func IsContainerGone(err error) bool {
@@ -95,111 +40,84 @@ func IsContainerGone(err error) bool {
 		slices.ContainsFunc(goneMessages, func(text string) bool { return strings.Contains(status.Message, text) }))
 }
 
-// Close closes the streams. It does not end a command that ignores its standard input.
-func (p *Process) Close() error { return p.conn.Close() }
-
-func (p *Process) Write(b []byte) (int, error) {
-	if err := p.writeFrame(opBinary, []byte{stdinChannel}, b); err != nil {
-		return 0, err
-	}
-	return len(b), nil
+// A kubectlProcess is a running `kubectl exec`. If coup is killed, its standard input ends.
+type kubectlProcess struct {
+	cmd    *exec.Cmd
+	stdin  io.WriteCloser
+	stdout *os.File
+	stderr process.Tail
+	result func() error // waits for kubectl to exit
 }
 
-func (p *Process) writeFrame(opcode byte, prefix, payload []byte) error {
-	const final, masked = 0x80, 0x80
-	size := len(prefix) + len(payload)
-	frame := append(make([]byte, 0, 14+size), final|opcode)
-	switch {
-	case size < 126:
-		frame = append(frame, masked|byte(size))
-	case size < 1<<16:
-		frame = binary.BigEndian.AppendUint16(append(frame, masked|126), uint16(size))
-	default:
-		frame = binary.BigEndian.AppendUint64(append(frame, masked|127), uint64(size))
+func execWithKubectl(kubeContext string, p Pod, container string, command []string, stdin bool) (io.ReadWriteCloser,
+	error) {
+	words := []string{"exec", "--namespace=" + p.Namespace, "--container=" + container, "pod/" + p.Name}
+	if kubeContext != "" {
+		words = append(words, "--context="+kubeContext)
 	}
-	var mask [4]byte
-	_, _ = rand.Read(mask[:])
-	frame = append(append(append(frame, mask[:]...), prefix...), payload...)
-	for i, body := 0, frame[len(frame)-size:]; i < size; i++ {
-		body[i] ^= mask[i%4]
+	if stdin {
+		words = append(words, "--stdin")
 	}
-	p.writing.Lock()
-	defer p.writing.Unlock()
-	_, err := p.conn.Write(frame)
-	return err
+	k := &kubectlProcess{cmd: exec.Command("kubectl", slices.Concat(words, []string{"--"}, command)...)}
+	k.result = sync.OnceValue(k.wait)
+	stdout, written, err := os.Pipe() // unlike StdoutPipe, it can be read after Wait
+	if err != nil {
+		return nil, err
+	}
+	defer written.Close()
+	k.stdout, k.stderr.Size = stdout, maxKept
+	k.cmd.Stdout, k.cmd.Stderr, k.cmd.WaitDelay = written, &k.stderr, time.Second
+	k.cmd.SysProcAttr = process.OwnGroup() // it must survive Ctrl-C, so that the faults can be healed
+	if k.stdin, err = k.cmd.StdinPipe(); err == nil {
+		err = k.cmd.Start()
+	}
+	if err != nil {
+		return nil, errors.Join(startError{err}, stdout.Close())
+	}
+	return k, nil
 }
 
-func (p *Process) Read(b []byte) (int, error) {
-	for len(p.unread) == 0 {
-		opcode, payload, err := p.readFrame()
-		switch {
-		case err != nil || opcode == opClose:
-			return 0, p.result(err)
-		case opcode == opPing:
-			_ = p.writeFrame(opPong, nil, payload) // the next read reports a broken connection
-		case opcode != opPong:
-			p.deliver(opcode, payload)
-		}
+func (k *kubectlProcess) Read(b []byte) (int, error) {
+	n, err := k.stdout.Read(b)
+	if err == io.EOF {
+		err = k.result()
 	}
-	n := copy(b, p.unread)
-	p.unread = p.unread[n:]
-	return n, nil
+	return n, err
 }
 
-func (p *Process) readFrame() (opcode byte, payload []byte, err error) {
-	var head [2]byte
-	if _, err := io.ReadFull(p.frames, head[:]); err != nil {
-		return 0, nil, err
+func (k *kubectlProcess) Write(b []byte) (int, error) {
+	n, err := k.stdin.Write(b)
+	if err != nil {
+		err = k.result()
 	}
-	size := uint64(head[1] & 0x7f) // a server never masks
-	switch size {
-	case 126:
-		var short uint16
-		err = binary.Read(p.frames, binary.BigEndian, &short)
-		size = uint64(short)
-	case 127:
-		err = binary.Read(p.frames, binary.BigEndian, &size)
-	}
-	if err == nil && size > maxFrame {
-		err = fmt.Errorf("a WebSocket frame has %d bytes", size)
-	}
-	if err == nil {
-		payload = make([]byte, size)
-		_, err = io.ReadFull(p.frames, payload)
-	}
-	return head[0] & 0xf, payload, err
+	return n, err
 }
 
-// deliver adds the payload of a data frame to its channel.
-func (p *Process) deliver(opcode byte, payload []byte) {
-	if opcode != opContinuation {
-		p.channel = -1
-	}
-	if p.channel < 0 && len(payload) > 0 {
-		p.channel, payload = int(payload[0]), payload[1:]
-	}
-	tail := func(kept []byte) []byte {
-		kept = append(kept, payload...)
-		return kept[max(0, len(kept)-maxKept):]
-	}
-	switch p.channel {
-	case stdoutChannel:
-		p.unread = payload
-	case stderrChannel:
-		p.stderr = tail(p.stderr)
-	case statusChannel:
-		p.status = tail(p.status)
-	}
+func (k *kubectlProcess) Close() error {
+	_, _ = k.stdin.Close(), k.cmd.Process.Kill()
+	_ = k.result()
+	return k.stdout.Close()
 }
 
-// result returns how the command ended, once the stream has. Without a status, it may still be running.
-func (p *Process) result(broken error) error {
-	var status struct{ Status, Message string }
-	switch {
-	case json.Unmarshal(p.status, &status) != nil:
-		return fmt.Errorf("the exec stream ended before the command did (%v)", broken)
-	case status.Status == "Success":
+// remoteExit matches the last line of kubectl if the command itself has failed.
+var remoteExit = regexp.MustCompile(`(command terminated with exit code \d+)\s*$`)
+
+// wait returns what Read returns at the end of a stream.
+func (k *kubectlProcess) wait() error {
+	err := k.cmd.Wait()
+	stderr := k.stderr.String()
+	switch exit := remoteExit.FindStringSubmatch(stderr); {
+	case err == nil || errors.Is(err, exec.ErrWaitDelay):
 		return io.EOF
+	case exit != nil:
+		return &ExitError{Message: exit[1], Stderr: strings.TrimSuffix(stderr, exit[0])}
 	}
-	return &ExitError{Message: status.Message, Stderr: string(p.stderr)}
+	if _, message, found := strings.Cut(stderr, "Error from server (NotFound): "); found {
+		return &StatusError{Code: http.StatusNotFound, Message: cluster.SummarizeOutput(message)}
+	}
+	if _, message, found := strings.Cut(stderr, "Error from server (Forbidden): "); found {
+		return &StatusError{Code: http.StatusForbidden, Message: cluster.SummarizeOutput(message)}
+	}
+	return &StatusError{Code: http.StatusBadGateway,
+		Message: "kubectl exec: " + cluster.SummarizeOutput(stderr, err.Error())}
 }

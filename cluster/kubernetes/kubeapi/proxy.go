@@ -101,8 +101,7 @@ func (p *proxy) start(ctx context.Context) error {
 		return err
 	}
 	p.socket = filepath.Join(dir, "api")
-	// By default, the proxy rejects exec.
-	words := []string{"kubectl", "proxy", "--unix-socket=" + p.socket, "--reject-paths=^$", "--append-server-path"}
+	words := []string{"kubectl", "proxy", "--unix-socket=" + p.socket, "--append-server-path"}
 	if p.kubeContext != "" {
 		words = append(words, "--context="+p.kubeContext)
 	}

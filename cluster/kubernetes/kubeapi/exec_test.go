@@ -1,7 +1,6 @@
 package kubeapi
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -52,7 +51,7 @@ func execServer(t *testing.T) *httptest.Server {
 				"details":{"causes":[{"reason":"ExitCode","message":"3"}]}}`))
 			return
 		}
-		_ = websocket.Message.Send(ws, append([]byte{stdoutChannel}, message[1:]...))
+		_ = websocket.Message.Send(ws, append([]byte("\x01"), message[1:]...))
 		_ = websocket.Message.Send(ws, []byte("\x03"+`{"status":"Success"}`))
 	}})
 	server := httptest.NewTLSServer(mux)
@@ -102,8 +101,7 @@ func throughProxy(t *testing.T, inEnvironment bool) {
 	client := Open("proxied")
 	defer client.Close()
 	run := func(pod, command string) (string, error) {
-		p, err := client.Exec(t.Context(), Pod{Metadata: Metadata{Name: pod, Namespace: "test"}}, "c", []string{command},
-			true)
+		p, err := client.Exec(Pod{Metadata: Metadata{Name: pod, Namespace: "test"}}, "c", []string{command}, true)
 		require.NoError(t, err)
 		defer p.Close()
 		_, _ = io.WriteString(p, "hello")
@@ -123,23 +121,25 @@ func throughProxy(t *testing.T, inEnvironment bool) {
 	require.Equal(t, "hello", output)
 }
 
-func TestOnlyAProxyForTheAPIServerCounts(t *testing.T) {
+func TestKubectlsErrorsAreClassified(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the stand-in for kubectl is a shell script")
 	}
 	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "kubectl"),
-		[]byte("#!/bin/sh\necho '{\"clusters\":[{\"cluster\":{\"server\":\"https://192.0.2.1\"}}]}'\n"), 0o755))
+	script := "#!/bin/sh\nfor last; do :; done\necho \"$last\" >&2\nexit 1\n"
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "kubectl"), []byte(script), 0o755))
 	t.Setenv("PATH", dir)
-	t.Setenv("https_proxy", "")
-	for _, c := range []struct {
-		proxy, except string
-		proxied       bool
-	}{{"", "", false}, {"localhost:8888", "", true}, {"localhost:8888", "192.0.2.0/24", false}} {
-		t.Setenv("HTTPS_PROXY", c.proxy)
-		t.Setenv("NO_PROXY", cmp.Or(c.except, "other.invalid"))
-		require.Equal(t, c.proxied, isProxied("test"), "%+v", c)
+	for stderr, want := range map[string]struct{ gone, temporary bool }{
+		`Error from server (NotFound): pods "p" not found`:                                {true, false},
+		`Error from server (Forbidden): pods "p" is forbidden`:                            {false, false},
+		"error: cannot exec into a container in a completed pod; current phase is Failed": {true, true},
+		"Unable to connect to the server: EOF":                                            {false, true},
+	} {
+		p, err := execWithKubectl("test", Pod{}, "c", []string{stderr}, false)
+		require.NoError(t, err)
+		_, err = io.ReadAll(p)
+		require.Equal(t, want.gone, IsContainerGone(err), stderr)
+		require.Equal(t, want.temporary, IsTemporary(err), stderr)
+		require.NoError(t, p.Close())
 	}
-	t.Setenv("PATH", t.TempDir())
-	require.True(t, isProxied("test"), "the kubeconfig cannot be read")
 }

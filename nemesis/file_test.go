@@ -10,11 +10,11 @@ import (
 func TestReadFile(t *testing.T) {
 	for text, want := range map[string]string{
 		`faults = ["all"]`: "all",
-		`faults = ["network", "-delay", "loss=5%:2"]`:                     "network,-delay,loss=5%:2",
-		"faults = ['link', 'loss']\n[fault.loss]\nvalue='5%'\nweight='2'": "link,loss=5%:2",
-		"[fault.split]\n[fault.rate]\nvalue='7/s'":                        "rate=7/s,split",
-		"\xef\xbb\xbffaults = 'split'\r\n[fault.loss]\r\nvalue = 0.1\r\n": "split,loss=0.1",
-		"f\x00a\x00u\x00l\x00t\x00s\x00=\x00'\x00a\x00l\x00l\x00'\x00":    "all",
+		`faults = ["network", "-delay", "loss=5%:2"]`:                          "network,-delay,loss=5%:2",
+		"faults = ['link', 'loss']\n[fault.loss]\nvalue='5%'\nweight='2'":      "link,loss=5%:2",
+		"[fault.split]\n[fault.rate]\nvalue='7/s'":                             "rate=7/s,split",
+		"\xef\xbb\xbffaults = 'split'\r\n[fault.loss]\r\nvalue = 0.1\r\n":      "split,loss=0.1",
+		"\xff\xfef\x00a\x00u\x00l\x00t\x00s\x00=\x00'\x00a\x00l\x00l\x00'\x00": "all",
 	} {
 		list, err := ReadFile([]byte(text))
 		require.NoError(t, err, text)

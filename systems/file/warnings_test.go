@@ -60,12 +60,12 @@ func TestLikelyMistakesAreNamed(t *testing.T) {
 		require.Contains(t, strings.Join(s.Warnings(), "\n"), want)
 	}
 	for text, want := range map[string]string{
-		"start = ['s', 4100]":                                        "line 1: start: cannot decode TOML integer into string",
-		"start = ['s']\nports = [1, '2']":                            "line 2: ports: cannot decode TOML string into int",
-		"start = ['s']\n[environment]\nnodes = 3":                    "line 3: environment.nodes: ",
+		"start = ['s', 4100]":                                        "line 2: start: cannot decode TOML integer into string",
+		"start = ['s']\nports = [1, '2']":                            "line 3: ports: cannot decode TOML string into int",
+		"start = ['s']\n[environment]\nnodes = 3":                    "line 4: environment.nodes: ",
 		"start = ['s', '" + strings.Repeat("{peers}", 20_000) + "']": "{peers} could expand to more than the limit",
-		"start = ['s']\n[files]\nserver.conf = 'a'":                  "line 3: files.server.conf: ",
-		"start = ['s']\n[environment]\na.b.c = 'a'":                  "line 3: environment.a.b.c: ",
+		"start = ['s']\n[files]\nserver.conf = 'a'":                  "line 4: files.server.conf: ",
+		"start = ['s']\n[environment]\na.b.c = 'a'":                  "line 4: environment.a.b.c: ",
 		"start = ['s']\ndelivery = 'twice'":                          `delivery: there is no guarantee "twice"`,
 		"start = ['s']\nports = [0]":                                 "ports: 0 is not",
 		"start = ['awk', '{print}']":                                 "write {lbrace}print}",

@@ -90,8 +90,8 @@ func withStoredFacts(run outcome.Outcome) outcome.Outcome {
 	return run
 }
 
-// looseMatches returns a warning for each entry that has covered a failure only by a less precise signature. Nobody sees the
-// output of the cell, which has the same warning.
+// looseMatches returns a warning for each entry that has covered a failure only by a less precise signature.
+// Nobody sees the output of the cell, which has the same warning.
 func (r Report) looseMatches() (warnings []string) {
 	for _, t := range r.Tests() {
 		var failures []checker.Failure

@@ -109,8 +109,8 @@ var saving sync.Mutex
 func Save(dir string, o Order) error {
 	saving.Lock()
 	defer saving.Unlock()
-	r := replayFile{Version: migrate.SimulatedTest(dir).Version, Test: o.Test, Conditions: o.Conditions, Schedule: o.Schedule,
-		Variables: variables()}
+	r := replayFile{Version: migrate.SimulatedTest(dir).Version, Test: o.Test, Conditions: o.Conditions,
+		Schedule: o.Schedule, Variables: variables()}
 	if o.Test.Program != "" {
 		program := rundir.ProgramAt(o.Test.Program)
 		if program == nil {

@@ -85,6 +85,8 @@ func TestRecordsOfSchema1AreMigrated(t *testing.T) {
 	line := soakFile{Schema: 1, Window: &windowRecord{Window: Window{Took: time.Minute}}}
 	r := &line.Window.Report
 	r.Coverage.Holes = holes
+	line.Ended = new(endRecord)
+	line.Ended.Findings = []record.Reason{{Verdict: record.Inconclusive, Text: "Interrupted after 7s."}}
 	for _, text := range append(holes, "Interrupted after 7s.") {
 		r.Reasons = append(r.Reasons, record.Reason{Verdict: record.Inconclusive, Checker: checker.NameCoverage,
 			Text: text})
@@ -93,6 +95,7 @@ func TestRecordsOfSchema1AreMigrated(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(text, migrate.SoakRecords().Into(&line)))
 	require.Equal(t, time.Minute, line.Window.Tested)
+	require.Equal(t, facts.GapUnfinished, line.Ended.Findings[0].Gap)
 	for i, gap := range []string{facts.GapCoverage, "", facts.GapUnfinished} {
 		require.Equal(t, gap, r.Reasons[i].Gap)
 		require.Equal(t, gap, line.Window.Gaps[r.Reasons[i].Text])

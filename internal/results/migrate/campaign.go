@@ -12,7 +12,7 @@ import (
 // The formats of campaigns. Version 1 of Batch, Shard, Sweep and Minimized has former flags and fault names.
 var (
 	// Batch is the format of batch.json.
-	Batch = Format{Version: 2, field: "schema", convert: func(batch jsonObject, _ int) error {
+	Batch = Format{Version: 2, field: "schema", unnumbered: true, convert: func(batch jsonObject, _ int) error {
 		respell(batch, "")
 		return nil
 	}}
@@ -31,7 +31,7 @@ var (
 	}}
 
 	// Sweep is the format of sweep.json.
-	Sweep = Format{Version: 2, field: "schema", convert: func(sweep jsonObject, _ int) error {
+	Sweep = Format{Version: 2, field: "schema", unnumbered: true, convert: func(sweep jsonObject, _ int) error {
 		addComplete(sweep)
 		respell(sweep, "")
 		return nil

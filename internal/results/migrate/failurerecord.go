@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// FailureRecordVersion is the version of the record of failures. Version 1 was a list of the commands that had failed in
-// batches. Version 2 has former flags and fault names. The record is converted in parts, so that damage to one entry
+// FailureRecordVersion is the version of the record of failures. Version 1 was a list of the commands that had failed
+// in batches. Version 2 has former flags and fault names. The record is converted in parts, so that damage to one entry
 // does not affect the others.
 const FailureRecordVersion = 3
 

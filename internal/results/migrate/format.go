@@ -12,7 +12,7 @@ type Format struct {
 	Version int // the one that coup writes
 
 	field      string // holds the version
-	unnumbered bool   // version 1 has no such field
+	unnumbered bool   // a document without that field has version 1
 	// convert changes a document of an earlier version in place. It is nil if later versions only added fields.
 	convert func(document jsonObject, version int) error
 }
@@ -31,8 +31,8 @@ func (e *VersionError) Error() string {
 	return text
 }
 
-// Into returns a target for [json.Unmarshal] that converts a document to the current version, and decodes it into v. The
-// error for an unknown version is a [*VersionError].
+// Into returns a target for [json.Unmarshal] that converts a document to the current version, and decodes it into v.
+// The error for an unknown version is a [*VersionError].
 func (f Format) Into(v any) json.Unmarshaler { return &formatTarget{f, v} }
 
 type formatTarget struct {

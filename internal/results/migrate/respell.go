@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// respell converts the fault names, command lines, settings and options anywhere in a campaign's document. It knows them
-// by their keys. system is the system under test, unless a part of the document names its own.
+// respell converts the fault names, command lines, settings and options anywhere in a campaign's document.
+// It knows them by their keys. system is the system under test, unless a part of the document names its own.
 func respell(value any, system string) {
 	switch value := value.(type) {
 	case []any:

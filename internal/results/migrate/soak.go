@@ -35,7 +35,7 @@ var SoakCourse = Format{Version: 2, field: "schema", unnumbered: true}
 
 // addSoakGaps completes a line of version 1.
 func addSoakGaps(line jsonObject) {
-	markSoakGaps(valueAt[[]any](line, "ended", "findings"), nil)
+	markSoakGaps(valueAt[[]any](line, "ended", "reasons"), nil)
 	window := valueAt[jsonObject](line, "window")
 	if window == nil {
 		return

@@ -69,8 +69,8 @@ func (c *Course) Store(dir string) error {
 	return rundir.WriteJSON(filepath.Join(dir, fileCourse), courseFile{migrate.SoakCourse.Version, *c})
 }
 
-// LoadCourse reads the Course that Store wrote, which is empty if there is none. It sets a damaged file aside, since the
-// windows can be checked without it; see [NoteDamagedCourse].
+// LoadCourse reads the Course that Store wrote, which is empty if there is none. It sets a damaged file aside, since
+// the windows can be checked without it; see [NoteDamagedCourse].
 func LoadCourse(dir string) (Course, error) {
 	path := filepath.Join(dir, fileCourse)
 	text, err := plaintext.ReadFile(path)

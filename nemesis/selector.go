@@ -84,6 +84,9 @@ type SelectorDoc struct {
 // Selectors describes the values of the faults kill, pause and isolate.
 func Selectors() (all []SelectorDoc) {
 	for _, s := range selectors {
+		if s.word == RoleLeader {
+			s.does += " (only for reboot: the others have a fault such as kill-leader)"
+		}
 		all = append(all, SelectorDoc{s.word, s.does, s.keeps})
 	}
 	return append(all,

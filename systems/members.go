@@ -86,31 +86,9 @@ func (m *Membership) Administer(nodes []cluster.Node) cluster.Reconfigurer {
 
 var _ cluster.Administered = (*Server)(nil)
 
-// membership returns the server's membership API, or nil if it has none.
-func (s *Server) membership() *Membership {
-	if s.Membership != nil || s.Members == nil {
-		return s.Membership
-	}
-	return &Membership{
-		List: func(ctx context.Context, at cluster.Node) (voters, learners []string, err error) {
-			voters, err = s.Members(ctx, at.ClientURL, "", "")
-			return voters, nil, err
-		},
-		Add: func(ctx context.Context, at, member cluster.Node) error {
-			_, err := s.Members(ctx, at.ClientURL, member.Address, "")
-			return err
-		},
-		Remove: func(ctx context.Context, at, member cluster.Node) error {
-			_, err := s.Members(ctx, at.ClientURL, "", member.Address)
-			return err
-		},
-		LinearizableList: true,
-	}
-}
-
 // MissingMembershipRequests returns the optional functions that s.Membership lacks.
 func (s *Server) MissingMembershipRequests() (names []string) {
-	m := s.membership()
+	m := s.Membership
 	if m == nil {
 		return nil
 	}
@@ -137,7 +115,7 @@ func (s *Server) Farewell() string {
 
 // Administer implements cluster.Administered.
 func (s *Server) Administer(nodes []cluster.Node) cluster.Administrator {
-	if m := s.membership(); m != nil {
+	if m := s.Membership; m != nil {
 		return m.Administer(nodes)
 	}
 	return nil

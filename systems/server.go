@@ -41,10 +41,6 @@ type Server struct {
 	Status func(ctx context.Context, node cluster.Node) (Status, error)
 	// Membership, if set, enables the faults that add and remove members.
 	Membership *Membership
-	// Members is a short form of Membership, which takes precedence. It asks the node at url to add the voter whose
-	// address is add, or to remove the one whose address is remove, and returns the addresses of all voters. With both
-	// empty it only lists them, which must be a linearizable read. Errors mean the same as for Ask.
-	Members func(ctx context.Context, url, add, remove string) (voters []string, err error)
 	// Workloads lists the workloads that Ask supports. The default is "registers". Without that one, the first is
 	// the default workload of a run.
 	Workloads []string
@@ -149,7 +145,7 @@ func (s *Server) Traits() cluster.Traits {
 
 // Process implements cluster.Software.
 func (s *Server) Process(l cluster.Launch) (cluster.Process, error) {
-	if l.Begins != cluster.Bootstrap && (!s.Grows && s.membership() == nil || l.Begins != cluster.Join) {
+	if l.Begins != cluster.Bootstrap && (!s.Grows && s.Membership == nil || l.Begins != cluster.Join) {
 		return cluster.Process{}, fmt.Errorf("%s does not support this kind of joining node", s.Name())
 	}
 	return cluster.Process{Arguments: append(s.Arguments(l), l.NodeArguments...),

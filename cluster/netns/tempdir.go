@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"coup/cluster"
 )
@@ -20,8 +19,6 @@ const (
 	tempPrefix = "coup-"
 	// ownerFile, in that directory, names the process that is responsible for it.
 	ownerFile = "netns-owner"
-	// oldTempPrefix began the names that earlier releases used. The owner followed.
-	oldTempPrefix = "coup-netns-"
 )
 
 // makeTempDir creates a directory for a cluster's data. Its suffix is decimal, because nodes log the path, and a
@@ -45,9 +42,6 @@ func makeTempDir(owner cluster.Owner) (dir string, err error) {
 
 // ownerOf returns the owner of a directory that makeTempDir has created, and an error for any other.
 func ownerOf(dir string) (cluster.Owner, error) {
-	if name, old := strings.CutPrefix(filepath.Base(dir), oldTempPrefix); old {
-		return cluster.ParseOwner(name[:max(0, strings.LastIndexByte(name, '-'))])
-	}
 	text, err := os.ReadFile(filepath.Join(dir, ownerFile))
 	if err != nil {
 		return cluster.Owner{}, err

@@ -12,7 +12,7 @@ import (
 	"coup/cluster"
 )
 
-func TestCleanFindsShortAndOldDirectoryNames(t *testing.T) {
+func TestCleanFindsAbandonedDirectories(t *testing.T) {
 	temp := t.TempDir()
 	t.Setenv("TMPDIR", temp)
 	alive, err := cluster.Self()
@@ -25,11 +25,9 @@ func TestCleanFindsShortAndOldDirectoryNames(t *testing.T) {
 	require.LessOrEqual(t, len(inUse), len(temp)+11)
 	abandoned, err := makeTempDir(dead)
 	require.NoError(t, err)
-	old := filepath.Join(temp, oldTempPrefix+dead.String()+"-123")
-	require.NoError(t, os.Mkdir(old, 0o755))
 	require.NoError(t, os.Mkdir(filepath.Join(temp, "coup-unrelated"), 0o755))
 
 	removed, err := Clean(t.Context(), false)
 	require.NoError(t, err)
-	require.ElementsMatch(t, []string{abandoned, old}, removed)
+	require.ElementsMatch(t, []string{abandoned}, removed)
 }

@@ -108,8 +108,6 @@ func (f *flags) register(s *pflag.FlagSet) {
 	s.IntVar(&f.raft.MaxLeaderTicks, "max-leader-ticks", 0, "a leader steps down after N ticks; 0: no limit")
 	s.StringVar(&f.atMaxLeaderTicks, "at-max-leader-ticks", "step-down",
 		"action at --max-leader-ticks: step-down, or exit (with code 4, so that the node can be restarted)")
-	s.StringVar(&f.atMaxLeaderTicks, "at-max-reign", "step-down", "alias for --at-max-leader-ticks")
-	_ = s.MarkHidden("at-max-reign") // cannot fail: the flag exists
 	s.IntVar(&f.raft.LeaseDrift, "lease-drift", 0,
 		"maximum difference between clock rates in percent, 1 to 50, which enables lease reads; must match on all nodes; 0 disables lease reads")
 	s.IntVar(&f.raft.MaxMessageBytes, "max-append-bytes", 256<<10,
@@ -317,7 +315,7 @@ func (f *flags) settleLeadership(s *settings) error {
 	}
 	s.raft.SnapshotGraceTicks = snapshotGraces * f.raft.MaxLeaderTicks
 	switch f.atMaxLeaderTicks {
-	case "step-down", "abdicate":
+	case "step-down":
 		s.raft.AtMaxLeaderTicks = raft.StepDown
 	case "exit":
 		s.raft.AtMaxLeaderTicks = raft.Exit

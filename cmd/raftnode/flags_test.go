@@ -44,7 +44,7 @@ func TestSettingsOfTheProtocol(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "key")
 	require.NoError(t, os.WriteFile(key, []byte("MDEyMzQ1Njc4OWFiY2RlZg==\n"), 0o600))
 	s, err := parse(
-		"--id n4 --peers n2=h2,n1=h1 --advertise me --data d --join --read-only --max-leader-ticks 40 --at-max-reign exit " +
+		"--id n4 --peers n2=h2,n1=h1 --advertise me --data d --join --read-only --max-leader-ticks 40 --at-max-leader-ticks exit " +
 			"--lease-drift 5 --promotion-lag 7 --max-append-bytes 900 --snapshot-every 100 --snapshot-keep 10 --snapshot-chunk-bytes 2048 --gossip-key-file " +
 			key)
 	require.NoError(t, err)
@@ -136,7 +136,7 @@ func TestWrongSettingsAreRefused(t *testing.T) {
 		good + "--join --read-only --upstreams a/b":  "--upstreams",
 		good + "--max-leader-ticks -1":               "--max-leader-ticks",
 		good + "--max-leader-ticks 10":               "--max-leader-ticks",
-		good + "--at-max-reign weep":                 "--at-max-leader-ticks",
+		good + "--at-max-leader-ticks weep":          "--at-max-leader-ticks",
 		good + "--lease-drift 51":                    "--lease-drift",
 		good + "--max-append-bytes 0":                "--max-append-bytes",
 		good + "--max-append-bytes 2000000":          "--max-append-bytes",

@@ -540,9 +540,9 @@ func TestRollingRestart(t *testing.T) {
 // restarted. Either way, clients make progress.
 func TestReignsEnd(t *testing.T) {
 	t.Parallel()
-	for _, how := range []string{"abdicate", "exit"} {
+	for _, how := range []string{"step-down", "exit"} {
 		t.Run(how, func(t *testing.T) {
-			c := startCluster(t, 3, append(quick, "--max-leader-ticks", "40", "--at-max-reign", how)...)
+			c := startCluster(t, 3, append(quick, "--max-leader-ticks", "40", "--at-max-leader-ticks", how)...)
 			supervised := make(map[string]int) // how often each node exited on its own
 			var supervisors sync.WaitGroup
 			ctx, cancel := context.WithCancel(t.Context())

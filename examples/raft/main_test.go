@@ -19,11 +19,13 @@ import (
 	"coup/cluster"
 	"coup/couptest"
 	"coup/history"
+	"coup/systems"
 	"coup/workload"
 )
 
 var server = &couptest.Server{
-	SystemName: "my-store", Ask: ask, Members: members,
+	SystemName: "my-store", Ask: ask,
+	Membership: &systems.Membership{List: listMembers, Add: addMember, Remove: removeMember, LinearizableList: true},
 	Arguments: func(l cluster.Launch) []string {
 		var peers []string
 		for _, p := range l.Peers {
@@ -86,10 +88,19 @@ func ask(ctx context.Context, at string, op workload.Op) (history.Value, error) 
 	return history.Int(held), err
 }
 
-// members adds or removes a member, and returns all members.
-func members(ctx context.Context, at, add, remove string) ([]string, error) {
-	text, err := request(ctx, 3, "POST", at, "members/?"+url.Values{"add": {add}, "remove": {remove}}.Encode(), "")
-	return strings.Fields(text), err
+func listMembers(ctx context.Context, at cluster.Node) (voters, learners []string, err error) {
+	text, err := request(ctx, 3, "POST", at.ClientURL, "members/", "")
+	return strings.Fields(text), nil, err
+}
+
+func addMember(ctx context.Context, at, member cluster.Node) error {
+	_, err := request(ctx, 3, "POST", at.ClientURL, "members/?add="+url.QueryEscape(member.Address), "")
+	return err
+}
+
+func removeMember(ctx context.Context, at, member cluster.Node) error {
+	_, err := request(ctx, 3, "POST", at.ClientURL, "members/?remove="+url.QueryEscape(member.Address), "")
+	return err
 }
 
 // request tries up to the given number of nodes. A node that is not the leader does nothing and names the leader.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -33,7 +32,6 @@ func (a *app) useLocalSystem(cells []batch.Cell) {
 	}
 	for i, c := range cells {
 		cell := a.fresh()
-		cell.arguments = c.Command
 		root, _ := cell.newRoot()
 		cell.typed = scanFlags(root, c.Command)
 		cmd, rest, err := root.Find(c.Command)
@@ -42,13 +40,11 @@ func (a *app) useLocalSystem(cells []batch.Cell) {
 		}
 		flags := cmd.Flags()
 		environment, _ := flags.GetString("env")
-		faults, _ := flags.GetString("faults-file")
 		simulated := flags.Changed("env") && strings.EqualFold(environment, testbed.Simulator)
-		if flags.Changed("system") || simulated || cell.Endpoints.Given() || c.Program != "" ||
-			filepath.Clean(faults) == scaffold.SystemFile {
+		if flags.Changed("system") || simulated || cell.Endpoints.Given() || c.Program != "" {
 			continue
 		}
-		if flag := cell.raftnodeFlag(cmd); flag != "" {
+		if flag := raftnodeFlag(cmd); flag != "" {
 			cells[i].Warnings = []string{raftnodeInstead("./"+scaffold.SystemFile, flag)}
 		} else {
 			cells[i].Command = spec.Parse(c.Command).With("system", scaffold.SystemFile).Args()

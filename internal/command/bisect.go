@@ -32,10 +32,10 @@ import (
 // bisection holds the flags of `coup bisect`.
 type bisection struct {
 	replayFlags
-	tries, jobs int
-	budget      time.Duration
-	output      string
-	toStderr    bool // standard output already has the JSON of a run
+	tries, workers int
+	budget         time.Duration
+	output         string
+	toStderr       bool // standard output already has the JSON of a run
 
 	own         []nemesis.Fault // the system's custom faults
 	interrupted bool
@@ -67,7 +67,7 @@ Exit codes: 0 steps were found or the run had not failed, 2 the failure could no
 	flags := cmd.Flags()
 	flags.IntVar(&b.tries, "tries", 0,
 		"maximum runs for each set of faults (default: 1 where runs are deterministic, otherwise up to 3)")
-	flags.IntVar(&b.jobs, "jobs", 0,
+	flags.IntVar(&b.workers, "workers", 0,
 		fmt.Sprintf("clusters that run at once, at most %d (default: one more than there are CPUs)", bisect.MaxJobs))
 	flags.DurationVar(&b.budget, "budget", 30*time.Minute, "time limit for the search; runs in progress are then stopped")
 	flags.StringVarP(&b.output, "output", "o", "", "also write the result to this file")
@@ -76,11 +76,11 @@ Exit codes: 0 steps were found or the run had not failed, 2 the failure could no
 
 func (b *bisection) run(cmd *cobra.Command, args []string) (err error) {
 	defer b.Forget()
-	if b.tries < 0 || b.jobs < 0 || b.budget <= 0 {
-		return cli.Usagef("--tries and --jobs must not be negative, and --budget must be positive")
+	if b.tries < 0 || b.workers < 0 || b.budget <= 0 {
+		return cli.Usagef("--tries and --workers must not be negative, and --budget must be positive")
 	}
-	if b.jobs > bisect.MaxJobs {
-		return cli.Usagef("--jobs: %d: at most %d clusters can run at once", b.jobs, bisect.MaxJobs)
+	if b.workers > bisect.MaxJobs {
+		return cli.Usagef("--workers: %d: at most %d clusters can run at once", b.workers, bisect.MaxJobs)
 	}
 	if err := b.find(cmd, args); err != nil {
 		return err
@@ -148,7 +148,7 @@ func (b *bisection) prepare(cmd *cobra.Command, t *terminal.Terminal,
 	target checker.Failure) (search *bisect.Search, recorded bisect.Candidate, err error) {
 	// A cluster mostly waits for timeouts, so one more than there are CPUs still gets its share.
 	search = &bisect.Search{Suspects: replay.SuspectIDs(target), Tries: cmp.Or(b.tries, 3), Quick: b.tries == 0,
-		Jobs: cmp.Or(b.jobs, min(runtime.GOMAXPROCS(0)+1, bisect.MaxJobs))}
+		Jobs: cmp.Or(b.workers, min(runtime.GOMAXPROCS(0)+1, bisect.MaxJobs))}
 	if len(target.Suspects) > 0 {
 		search.First = target.Suspects[0]
 	}

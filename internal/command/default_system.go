@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"os"
-	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -37,9 +35,9 @@ func (a *app) raftnodeSuffix() string {
 
 // implicitSystem returns the default system if it applies to a command, and otherwise "". It does not apply to a
 // command that coup has put together, such as a cell of a batch, which must mean the same in every directory.
-func (a *app) implicitSystem(cmd *cobra.Command, faults cli.FaultFlags) string {
+func (a *app) implicitSystem(cmd *cobra.Command) string {
 	generated := os.Getenv(process.ChildVariable) != "" || a.OnlyValidate
-	if generated || cmd.Flags().Changed("system") || filepath.Clean(faults.File) == a.defaultSystem() {
+	if generated || cmd.Flags().Changed("system") {
 		return ""
 	}
 	return a.defaultSystem()
@@ -47,20 +45,15 @@ func (a *app) implicitSystem(cmd *cobra.Command, faults cli.FaultFlags) string {
 
 // raftnodeFlags maps the flags that only raftnode supports to the value that every system accepts.
 var raftnodeFlags = map[string]string{"api": "", "reads": "linearizable", "sessions": "false", "action-log": "false",
-	"max-leadership": "0s", "max-reign": "0s", "store": "", "like": "0", "only": ""}
+	"max-leadership": "0s", "store": "", "like": "0", "only": ""}
 
 // raftnodeFlag returns a given flag that only makes sense for raftnode, or "".
-func (a *app) raftnodeFlag(cmd *cobra.Command) (found string) {
+func raftnodeFlag(cmd *cobra.Command) (found string) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if neutral, is := raftnodeFlags[f.Name]; is && cmp.Or(f.Value.String(), neutral) != neutral {
 			found = "--" + f.Name
 		}
 	})
-	for _, word := range a.arguments { // the parser does not tell this flag from --binary
-		if name, _, _ := strings.Cut(word, "="); strings.EqualFold(name, "--raftnode") && cmd.Flags().Changed("binary") {
-			found = name
-		}
-	}
 	return found
 }
 
@@ -85,7 +78,7 @@ func raftnodeInstead(system, flag string) string {
 
 // useLocalSystem chooses between raftnode and the system file in the working directory, if the user named no system.
 func (f *runFlags) useLocalSystem(cmd *cobra.Command) (err error) {
-	name, flag := f.app.implicitSystem(cmd, f.faults), f.app.raftnodeFlag(cmd)
+	name, flag := f.app.implicitSystem(cmd), raftnodeFlag(cmd)
 	// Its own system is the default of --system. And a client that was written for a test cluster may not be safe
 	// for a shared server.
 	if name == "" || f.app.Own != nil || f.app.Endpoints.Given() {
@@ -100,11 +93,11 @@ func (f *runFlags) useLocalSystem(cmd *cobra.Command) (err error) {
 
 // chooseSystem sets the system of a sweep, and the environment that is the default for it.
 func (f *sweepFlags) chooseSystem(cmd *cobra.Command) (err error) {
-	flag, chosen := f.app.raftnodeFlag(cmd), cmd.Flags().Changed("env")
+	flag, chosen := raftnodeFlag(cmd), cmd.Flags().Changed("env")
 	if chosen && f.environment == testbed.Simulator {
 		flag = "--env sim"
 	}
-	if name := f.app.implicitSystem(cmd, f.Faults); name != "" {
+	if name := f.app.implicitSystem(cmd); name != "" {
 		f.systemNote, err = useImplicitSystem(cmd, name, flag)
 	} else if f.environment != testbed.Simulator {
 		f.system = cmp.Or(f.system, f.app.OwnName())

@@ -77,7 +77,7 @@ func (a *app) newDoctor() *cobra.Command {
 	a.bindHosts(cmd.Flags())
 	a.bindPods(cmd.Flags())
 	a.bindEndpointFiles(cmd.Flags())
-	cmd.Flags().StringVar(&a.Endpoints.FaultsFile, "faults-file", "", "with --endpoints: the `file` that defines the faults")
+	cmd.Flags().StringVar(&a.Endpoints.FaultsFile, "faults-file", "", faultsFileUsage)
 	a.bindDiskHelper(cmd.Flags())
 	cmd.Flags().BoolVar(&asJSON, "json", false, cli.JSONUsage)
 	return cmd

@@ -28,8 +28,8 @@ const grammar = `--faults takes a comma-separated list of these items:
   network           a group: all of its faults that are supported here
   -slow             exclude a fault or a group
   loss=10%          a fault with a value: a fraction (10% or 0.1), a rate (100/s) or a time (50ms)
-  kill=minority     the targets of kill, pause or isolate: one, minority, majority, all, leader,
-                    leaders, followers, learners, break-quorum, spare-quorum, or any of these
+  kill=minority     the targets of kill, pause or isolate: one, minority, majority, all, leaders,
+                    followers, learners, break-quorum, spare-quorum, or any of these
   kill-leader@joint-entered, kill-leader@fsync=100
                     a fault triggered by an event; the leader waits there until the fault is
                     active. fsync=100 is the 100th fsync
@@ -38,14 +38,6 @@ const grammar = `--faults takes a comma-separated list of these items:
 
 Settings for a single fault override those for its group. A group skips the faults that are not
 supported here, and the verdict lists them. Naming an unsupported fault is an error.
-
---faults-file reads the same selection from a TOML file:
-
-  faults = ["network", "-slow"]
-
-  [fault.loss]
-  value = "10%"
-  weight = 3
 `
 
 func (a *app) newFaults() *cobra.Command {
@@ -80,7 +72,7 @@ faults.
 			if nodes < 1 || nodes > 25 {
 				return cli.Usagef("--nodes: %d: must be from 1 to 25", nodes)
 			}
-			if local := a.implicitSystem(cmd, cli.FaultFlags{}); local != "" && a.Own == nil {
+			if local := a.implicitSystem(cmd); local != "" && a.Own == nil {
 				if _, err := builtin.Find(local); err != nil {
 					cli.Warnf("warning: listing the faults of raftnode, because the system file cannot be read: %v", err)
 				} else if name == testbed.Simulator {

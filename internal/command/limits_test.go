@@ -27,7 +27,7 @@ func TestOversizedListsAreRefused(t *testing.T) {
 		_, err = search.Load(dir)
 		require.Equal(t, extra > 0, err != nil, err)
 	}
-	code, text := runCommandLine(t, "bisect", "--jobs", "65")
+	code, text := runCommandLine(t, "bisect", "--workers", "65")
 	require.Equal(t, cli.ExitUsage, code)
-	require.Contains(t, text, "--jobs")
+	require.Contains(t, text, "--workers")
 }

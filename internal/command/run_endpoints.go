@@ -30,6 +30,15 @@ func (a *app) bindEndpointFiles(flags *pflag.FlagSet) {
 	flags.StringVar(&a.Endpoints.SystemFile, "system", "", "with --endpoints: the system `file`, if there is one")
 }
 
+// faultsFileUsage is the help text of --faults-file.
+const faultsFileUsage = "with --endpoints: the `file` that defines the faults"
+
+// bindFaults adds the flags that select faults, and define those of endpoints.
+func (f *runFlags) bindFaults(flags *pflag.FlagSet) {
+	f.faults.Bind(flags)
+	flags.StringVar(&f.faultsFile, "faults-file", "", faultsFileUsage)
+}
+
 // checkEndpointFiles validates the flags of bindEndpointFiles.
 func (a *app) checkEndpointFiles() error {
 	e := &a.Endpoints
@@ -63,7 +72,7 @@ func (f *runFlags) useEndpoints(cmd *cobra.Command) error {
 	if !flags.Changed("system") {
 		o.System = ""
 	}
-	f.app.Endpoints.FaultsFile = f.faults.File
+	f.app.Endpoints.FaultsFile = f.faultsFile
 	s, err := f.app.SystemAtEndpoints(o.System, o.Containers...)
 	if err != nil {
 		return err
@@ -81,8 +90,5 @@ func (f *runFlags) useEndpoints(cmd *cobra.Command) error {
 func (f *runFlags) chooseFaults() (cli.FaultChoice, error) {
 	flags := f.faults
 	flags.Warnf = f.app.warnf
-	if f.app.Endpoints.Given() {
-		flags.File = ""
-	}
 	return flags.Choose(systems.Faults(f.System)...)
 }

@@ -30,6 +30,7 @@ type runFlags struct {
 	seed         string
 	systemNote   string // see useLocalSystem
 	faults       cli.FaultFlags
+	faultsFile   string
 	chosen       cli.FaultChoice // the user's fault selection
 	write        string          // page to update with a recipe's results
 	dryRun       bool            // only print the plan
@@ -86,7 +87,7 @@ finds the fewest faults that cause it.`,
 	f.app.bindEndpoints(flags)
 	o := &f.Options
 	f.faults.List = nemesis.Default
-	f.faults.Bind(flags)
+	f.bindFaults(flags)
 	flags.StringVar(&f.faults.UpgradeTo, "upgrade-to", "",
 		"target `version` of the fault rolling-upgrade: a release such as etcd@v3.7.4, another system file, or the path of a binary")
 	flags.StringVar(&o.Recipe, "recipe", "",
@@ -157,7 +158,7 @@ func (f *runFlags) bindCommon(flags *pflag.FlagSet, usable func(testbed.Environm
 	flags.StringVar(&f.Options.Mix, "mix", runner.FullMix,
 		"full adds targeted readers, many keys, varied values and deletes to the workload; basic does not")
 	flags.StringVar(&f.Options.Binary, "binary", "",
-		"`path` of the program that the nodes run, in place of the system's own (older name: --raftnode)")
+		"`path` of the program that the nodes run, in place of the system's own")
 }
 
 // bindClients adds the flags for the load that run and soak share.

@@ -49,7 +49,10 @@ func (f *runFlags) parse(cmd *cobra.Command) (err error) {
 	if err := f.app.CountNodes(cmd.Context(), o, f.System, cmd.Flags().Changed("nodes")); err != nil {
 		return cli.Usage(err)
 	}
-	if f.faults.List == nemesis.Default && !cmd.Flags().Changed("faults") && f.faults.File == "" {
+	if f.faultsFile != "" && !f.app.Endpoints.Given() {
+		return cli.Usagef("--faults-file applies only with --endpoints: select faults with --faults")
+	}
+	if f.faults.List == nemesis.Default && !cmd.Flags().Changed("faults") {
 		f.faults.List = defaultFaults(cmd)
 	}
 	if err := f.readFaults(cmd); err != nil {
@@ -89,7 +92,7 @@ func (f *runFlags) fit(cmd *cobra.Command, e testbed.Environment) error {
 		return cli.Usage(err)
 	}
 	changed := cmd.Flags().Changed
-	f.FaultsFile, f.FlagWarnings = f.chosen.File, f.app.warnings
+	f.FlagWarnings = f.app.warnings
 	if s, is := f.System.(*endpoints.System); is {
 		f.FaultsFile = s.FaultsText()
 	}

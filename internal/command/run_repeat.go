@@ -20,12 +20,12 @@ func (f *runFlags) repeat(cmd *cobra.Command, environment string) string {
 	}
 	faults := ""
 	// "coup verify" has no --faults, and skips the same faults again by itself.
-	if (f.chosen.File != nil || len(f.Skipped) > 0) && cmd.Flags().Lookup("faults") != nil {
+	if len(f.Skipped) > 0 && cmd.Flags().Lookup("faults") != nil {
 		faults = f.SpellFaults(f.chosen.List, environment)
 	}
-	if f.Options.Adaptive && f.chosen.File == nil { // a list of single faults would select a fixed schedule
+	if f.Options.Adaptive { // a list of single faults would select a fixed schedule
 		faults = ""
-	} else if f.Options.Adaptive || cmd.Name() == "soak" { // both choose from the whole selection as they go
+	} else if cmd.Name() == "soak" { // it chooses from the whole selection as it goes
 		faults = f.chosen.List
 	}
 	line := repeat(cmd, environment, f.Options.Seed, faults)
@@ -38,7 +38,7 @@ func (f *runFlags) repeat(cmd *cobra.Command, environment string) string {
 // repeat returns cmd's command line with an explicit environment and seed. If faults is not empty, it replaces
 // --faults.
 func repeat(cmd *cobra.Command, environment string, seed uint64, faults string) string {
-	s := specOf(cmd).Without(spec.Invocation).Unset("faults-file")
+	s := specOf(cmd).Without(spec.Invocation)
 	command := cmd.CommandPath()
 	if faults != "" {
 		s = s.Unset("faults")

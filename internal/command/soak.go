@@ -68,7 +68,7 @@ indefinitely: it resumes its latest soak, or starts a new one if that soak has f
 	f.bindCommon(flags, testbed.Real)
 	a.bindEndpoints(flags)
 	f.faults.List = nemesis.Default
-	f.faults.Bind(flags)
+	f.bindFaults(flags)
 	flags.IntVar(&o.Nodes, "nodes", o.Nodes, "number of nodes")
 	flags.DurationVar(&o.Duration, "duration", o.Duration, "total length of the soak")
 	flags.DurationVar(&f.window, "window", f.window,
@@ -77,8 +77,6 @@ indefinitely: it resumes its latest soak, or starts a new one if that soak has f
 		"extra time that a window may take for untested faults (default: at least --window)")
 	flags.DurationVar(&o.MaxReign, "max-leadership", o.MaxReign,
 		"time after which a leader exits; 0 for no limit")
-	flags.DurationVar(&o.MaxReign, "max-reign", o.MaxReign, "old name of --max-leadership")
-	_ = flags.MarkHidden("max-reign") // cannot fail: the flag exists
 	flags.Float64Var(&o.Rate, "rate", o.Rate,
 		"total operations per second across all clients; if set, the adaptive schedule does not vary the rate")
 	flags.BoolVar(&o.StopAtViolation, "stop-at-violation", true,
@@ -169,8 +167,7 @@ func (f *soakFlags) plan(cmd *cobra.Command) (e testbed.Environment, err error) 
 	if err := f.parse(cmd); err != nil {
 		return e, ofWindow(err)
 	}
-	if systems.ExitPatternsOf(f.System).ReignOver == "" && !cmd.Flags().Changed("max-leadership") &&
-		!cmd.Flags().Changed("max-reign") {
+	if systems.ExitPatternsOf(f.System).ReignOver == "" && !cmd.Flags().Changed("max-leadership") {
 		f.Options.MaxReign = 0 // this system's leaders cannot exit on a timer
 	}
 	if e, err = f.app.ChooseFor(cmd.Context(), f.environment, f.System); err != nil {

@@ -40,7 +40,7 @@ var spellings = [][][]string{
 	{{"", "--isolation=strict-serializable", "--isolation=external-consistency"},
 		{"--isolation=read-committed", "--isolation|READ_COMMITTED"}},
 	{{"--system=a.toml", "--system|./x/../a.toml"}, {"--system=my b.toml"}},
-	{{""}, {"--binary=bin/x", "--raftnode|./bin/x"}},
+	{{""}, {"--binary=bin/x", "--Binary|./bin/x"}},
 	{{"--duration=90s", "--duration=1s|--duration|1m30s"}, {"--duration=1m"}},
 	{{"", "--concurrency=10"}, {"--concurrency=3"}},
 	{{"", "--op-timeout=1500ms"}, {"--op-timeout=1s"}},

@@ -110,7 +110,6 @@ var settings = map[string]setting{
 	"keys":              {Schedule, number, "10", 0},
 	"like":              {Schedule, number, "0", NeedsSimulator},
 	"max-leadership":    {Schedule, duration, "", 0},
-	"max-reign":         {Schedule, duration, "", 0},
 	"mix":               {Schedule, word, "full", 0},
 	"nodes":             {Schedule, number, "", Shape | SetByRecipe},
 	"op-timeout":        {Schedule, duration, "1.5s", 0},
@@ -164,11 +163,7 @@ func RoleOf(name string) Role { return settings[name].role }
 // is reports whether a setting has one of some roles. One that another release has stored may affect the schedule.
 func is(name string, roles Role) bool { return cmp.Or(RoleOf(name), Schedule)&roles != 0 }
 
-// aliases maps other names of flags to the names that help shows.
-var aliases = map[string]string{"out": "output", "raftnode": "binary"}
-
 // Name returns the name of a flag, given any of its spellings without the dashes.
 func Name(typed string) string {
-	name := strings.ReplaceAll(strings.ToLower(typed), "_", "-")
-	return cmp.Or(aliases[name], name)
+	return strings.ReplaceAll(strings.ToLower(typed), "_", "-")
 }

@@ -4,14 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
 	"strings"
 
 	"coup/internal/plaintext"
 )
 
-// file is the format of --faults-file:
+// file is the part of --faults-file that selects faults:
 //
 //	faults = ["network", "-delay"] # items in the syntax of Select
 //	[fault.loss]                   # also selects the fault
@@ -69,9 +68,6 @@ func ReadFile(text []byte) (list string, err error) {
 	}
 	return strings.Join(items, ","), nil
 }
-
-// FileWarnings returns a sentence for each part of a valid faults file that has no effect.
-func FileWarnings(text []byte) []string { return plaintext.RepeatedKeys(text, reflect.TypeFor[file]()) }
 
 // texts converts a TOML list of strings, or a single string, to a slice.
 func texts(value any) (items []string, err error) {

@@ -15,6 +15,7 @@ import (
 	"coup/internal/command/cli"
 	"coup/internal/format"
 	"coup/internal/plaintext"
+	"coup/internal/results/migrate"
 	"coup/internal/results/rundir"
 	"coup/raftlab/scenario"
 	"coup/raftnode/actionlog"
@@ -128,13 +129,13 @@ func parseScenario(file string) (*scenario.Scenario, error) {
 		if err != nil {
 			return nil, err
 		}
-		return scenario.Parse("standard input", string(text))
+		return scenario.Parse("standard input", migrate.Scenario(string(text)))
 	}
 	text, err := plaintext.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
-	return scenario.Parse(file, string(text))
+	return scenario.Parse(file, migrate.Scenario(string(text)))
 }
 
 // playScenarios runs scenarios in parallel and returns their results in order.

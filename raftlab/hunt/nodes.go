@@ -175,7 +175,7 @@ func (c *Campaign) once(ctx context.Context, mutant string, run int, limit time.
 // onReal performs one run of a variant on real nodes.
 func (c *Campaign) onReal(ctx context.Context, mutant, purpose string, v Variant, run int,
 	limit time.Duration) (attempt, error) {
-	return c.perform(ctx, c.self, mutant, purpose, limit, append([]string{"run", "--env", c.Environment, "--raftnode",
+	return c.perform(ctx, c.self, mutant, purpose, limit, append([]string{"run", "--env", c.Environment, "--binary",
 		c.binary(mutants.Node, mutant), "--seed", strconv.FormatUint(c.Seed+uint64(run), 10)}, v.Arguments()...)...)
 }
 
@@ -224,7 +224,7 @@ func (c *Campaign) repeat(mutant string, arguments []string) string {
 	}
 	line := c.Called
 	for i := 0; i < len(arguments); i++ {
-		if arguments[i] == "--raftnode" {
+		if arguments[i] == "--binary" {
 			i++
 			continue
 		}

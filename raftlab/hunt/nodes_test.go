@@ -134,7 +134,7 @@ func TestReplaysAreCounted(t *testing.T) {
 // Catches a report that names the campaign's temporary binary, which no longer exists when the report is read.
 func TestACampaignNamesNoBinaryOfItsOwn(t *testing.T) {
 	c := Campaign{Called: "coup", Environment: "netns", Seed: 7}
-	arguments := []string{"run", "--env", "netns", "--raftnode", "/tmp/coup-mutants-1/raftnode",
+	arguments := []string{"run", "--env", "netns", "--binary", "/tmp/coup-mutants-1/raftnode",
 		"--faults", "kill,split:2"}
 	require.Equal(t, "coup mutants --env netns --seed 7 stale-read", c.repeat("stale-read", arguments))
 	require.Equal(t, "coup mutants --env netns --seed 7 stale-read-late", c.repeat("stale-read-late", arguments))

@@ -127,7 +127,7 @@ func (c *Campaign) toReality(ctx context.Context, m mutants.Mutant) (s carried, 
 		return s, err
 	}
 	there := func(purpose, node string) (attempt, error) {
-		return c.perform(ctx, c.self, m.Name, purpose, 0, "replay", dir, "--once", "--env", c.Environment, "--raftnode",
+		return c.perform(ctx, c.self, m.Name, purpose, 0, "replay", dir, "--once", "--env", c.Environment, "--binary",
 			c.binary(mutants.Node, node), "--action-log")
 	}
 	for s.found = true; s.tries < replays; {

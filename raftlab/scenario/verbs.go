@@ -227,11 +227,11 @@ func (p *parser) clusterSetting(o *sim.ManualOptions) {
 			return
 		}
 	}
-	if !p.accept("atMaxLeaderTicks") && !p.accept("atMaxReign") {
+	if !p.accept("atMaxLeaderTicks") {
 		p.wanted("a setting", append(names, "atMaxLeaderTicks")...)
 	}
 	switch {
-	case p.accept("step-down"), p.accept("abdicate"):
+	case p.accept("step-down"):
 		o.Raft.AtMaxLeaderTicks = raft.StepDown
 	case p.accept("exit"):
 		o.Raft.AtMaxLeaderTicks = raft.Exit

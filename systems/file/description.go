@@ -68,9 +68,6 @@ type description struct {
 	Terminal    bool  `toml:"terminal"`     // see cluster.Process.LineBuffered
 	WatchWrites *bool `toml:"watch_writes"` // see cluster.Process
 
-	// StartTimeout is like Ready, but does not keep coup waiting for a first start that shows a setup mistake.
-	StartTimeout string `toml:"start_timeout"`
-
 	Server      string     `toml:"server"`       // the program under test, if Start runs it through a wrapper
 	Formation   *formation `toml:"formation"`    // nil if a first start is like a restart
 	FirstNumber *int       `toml:"first_number"` // the {number} of n1; default 1

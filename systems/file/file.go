@@ -30,7 +30,6 @@ type System struct {
 	failover     time.Duration
 	stop         cluster.Stop      // parsed from description.Stop
 	ready        time.Duration     // parsed from description.Ready
-	start        time.Duration     // parsed from description.StartTimeout
 	built        string            // ID of the image built from Build
 	content      string            // digest of the input of Build or Compose
 	buildLog     *buildlog.Log     // nil until something is built
@@ -93,7 +92,7 @@ func (s *System) QueueGuarantee() model.QueueGuarantee {
 // Traits implements cluster.Software.
 func (s *System) Traits() cluster.Traits {
 	t := cluster.Traits{Leader: s.leads, Scans: s.scans, Failover: s.failover, Containers: s.containers(), Port: s.Port,
-		Ports: s.Ports, Start: max(s.ready, s.start), MaxValueSize: s.MaxValueSize, MaxClockOffset: s.clockOffset,
+		Ports: s.Ports, Start: s.ready, MaxValueSize: s.MaxValueSize, MaxClockOffset: s.clockOffset,
 		SurvivesDiskStall: s.SurvivesDiskStall, FileSystem: s.FileSystem, ExpectedErrors: s.ExpectedErrors,
 		Witnesses: s.Witnesses, QuorumLossExit: s.QuorumLossExit, OptionalLogs: s.OptionalLogs,
 		Services: slices.Sorted(maps.Keys(s.Service)), Nodes: s.nodes, Formation: s.Formation != nil && !s.attached()}

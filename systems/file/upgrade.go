@@ -10,7 +10,7 @@ import (
 )
 
 // keysOfTheRun apply to a whole run, so an upgrade cannot change them.
-var keysOfTheRun = []string{"nodes", "ready", "start_timeout", "fault", "client", "workloads", "isolation",
+var keysOfTheRun = []string{"nodes", "ready", "fault", "client", "workloads", "isolation",
 	"consistency", "delivery", "ordering", "failover", "max_value_size", "max_clock_offset", "survives_disk_stall",
 	"expected_errors", "accepted_doubts", "file_system", "maintenance", "sql", "known_failures", "max_growth"}
 

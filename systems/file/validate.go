@@ -111,9 +111,6 @@ func (s *System) validate() error {
 	if s.stop, err = s.description.Stop.order(); err != nil {
 		return err
 	}
-	if s.start, err = duration("start_timeout", s.StartTimeout, time.Hour); err != nil {
-		return err
-	}
 	if s.ready, err = duration("ready", s.Ready, time.Hour); err != nil {
 		return err
 	}

@@ -66,9 +66,6 @@ func (s *System) ineffectiveKeys() (warnings []string) {
 			warn("fault.%s is ignored with --endpoints, because its commands are meant to run in a node.", name)
 		}
 	}
-	if s.own.StartTimeout != "" && s.start < s.ready {
-		warn("start_timeout has no effect, because ready is longer.")
-	}
 	if s.description.Version == "" && len(s.Packages) == 0 &&
 		slices.ContainsFunc(s.own.Known, func(e findings.Entry) bool { return len(e.Versions) > 0 }) {
 		warn("versions does not limit a known failure, because neither version nor packages is set.")

@@ -27,8 +27,6 @@ func TestLikelyMistakesAreNamed(t *testing.T) {
 		"nodes = 1\nmaintenance.a = {request = 'a', min_nodes = 3}":                 "can never run",
 		"workloads = ['bank']\nisolation = 'serializable'":                          "",
 		"[environment]\nFailover = '5s'":                                            "Failover is below [environment]",
-		"ready = '5m'\nstart_timeout = '10s'":                                       "start_timeout has no effect",
-		"ready = '10s'\nstart_timeout = '5m'":                                       "",
 		"broken = ['a']\nBroken = ['b']":                                            "broken appears more than once",
 		"[stop]\nsignal = 'INT'\nSignal = 'TERM'":                                   "stop.signal appears more than once",
 		"[environment]\nno_proxy = 'a'\nNO_PROXY = 'a'":                             "",

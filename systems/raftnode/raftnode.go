@@ -125,7 +125,7 @@ func nodeArguments(o cluster.Options) []string {
 	var arguments []string
 	if o.MaxReign > 0 {
 		ticks := max(1, int(o.MaxReign/server.DefaultTick))
-		arguments = append(arguments, "--max-leader-ticks", strconv.Itoa(ticks), "--at-max-reign", "exit")
+		arguments = append(arguments, "--max-leader-ticks", strconv.Itoa(ticks), "--at-max-leader-ticks", "exit")
 	}
 	if o.Leases {
 		arguments = append(arguments, "--lease-drift", strconv.Itoa(leaseDrift))

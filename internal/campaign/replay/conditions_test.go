@@ -57,7 +57,7 @@ func TestConditionsOfAFailure(t *testing.T) {
 func TestAReplayRemembersItsOrigin(t *testing.T) {
 	results := t.TempDir()
 	failed, replay := &Recording{Dir: t.TempDir()}, &Recording{Dir: t.TempDir()}
-	failed.Info.Command = []string{"coup", "run", "--raftnode=old", "--binary", "build/store", "--json"}
+	failed.Info.Command = []string{"coup", "run", "--binary=old", "--binary", "build/store", "--json"}
 	for given, want := range map[string]string{"": "build/store", "fixed/store": "fixed/store"} {
 		files, err := failed.Files(results, "outage", given)
 		require.NoError(t, err)

@@ -2,22 +2,21 @@ package cli
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/spf13/pflag"
 
 	"coup/cluster"
-	"coup/internal/plaintext"
 	"coup/internal/run/runner"
 	"coup/nemesis"
-	"coup/nemesis/faultlist"
 )
 
-// FaultFlags holds the flags that select faults: --faults, --faults-file and --upgrade-to.
+// FaultFlags holds the flags that select faults: --faults and --upgrade-to.
 type FaultFlags struct {
-	List, File string
-	UpgradeTo  string               // the value of --upgrade-to; may be empty
-	Warnf      func(string, ...any) // gets the warnings of Choose; may be nil
+	List      string
+	UpgradeTo string               // the value of --upgrade-to; may be empty
+	Warnf     func(string, ...any) // gets the warnings of Choose; may be nil
 
 	flags *pflag.FlagSet // nil until Bind
 }
@@ -30,14 +29,12 @@ func (f *FaultFlags) Bind(flags *pflag.FlagSet) {
 	f.List, f.flags = cmp.Or(f.List, AllFaults), flags
 	flags.StringVar(&f.List, "faults", f.List,
 		"faults to inject: `names` and groups, such as network,-slow,loss=10%,split:2 (see coup faults)")
-	flags.StringVar(&f.File, "faults-file", "", "read the fault selection from this TOML `file` instead of --faults")
 }
 
 // FaultChoice is a parsed fault selection.
 type FaultChoice struct {
 	List      string // the selection, in the syntax of --faults
 	Selection nemesis.Selection
-	File      []byte // the content of --faults-file; nil if not given
 }
 
 // Choose parses the flags. own lists the system's custom faults. Any error is a UsageError.
@@ -46,21 +43,11 @@ func (f *FaultFlags) Choose(own ...nemesis.Fault) (c FaultChoice, err error) {
 	if f.flags != nil && !f.flags.Changed("faults") {
 		list = nemesis.Builtin(list, own)
 	}
-	if f.File != "" {
-		if f.List != AllFaults && f.List != nemesis.Default {
-			return c, Usagef("--faults-file cannot be combined with --faults: use one of them")
-		}
-		flag = "--faults-file: " + f.File
-		if c.File, err = plaintext.ReadConfig(f.File); err != nil {
-			return c, Usagef("--faults-file: %w", err)
-		}
-		if list, err = nemesis.ReadFile(c.File); err != nil {
-			return c, Usagef("%s: %w", flag, err)
-		}
-		f.warnOfDropped(c.File)
-	}
 	c.List = list
 	c.Selection, err = nemesis.Choose(list, own...)
+	if err == nil {
+		err = refuseDuplicates(c.Selection.Faults())
+	}
 	if err == nil && f.UpgradeTo != "" {
 		listed := runner.UpgradeTarget(c.Selection.Faults())
 		if err = c.Selection.Adjust(nemesis.RollingUpgrade, f.UpgradeTo); err != nil {
@@ -75,17 +62,18 @@ func (f *FaultFlags) Choose(own ...nemesis.Fault) (c FaultChoice, err error) {
 	return c, nil
 }
 
-// warnOfDropped warns about the faults that a selection from a file does not include.
-func (f *FaultFlags) warnOfDropped(file []byte) {
-	if f.Warnf == nil {
-		return
+// refuseDuplicates returns an error for a fault such as kill=leader, which has a name of its own. The value itself
+// exists, because kill=any may choose it.
+func refuseDuplicates(faults []nemesis.Fault) error {
+	for _, f := range faults {
+		if f.Custom() || f.Value.Now != nemesis.RoleLeader {
+			continue
+		}
+		if own, found := nemesis.Find(f.Name + "-leader"); found {
+			return fmt.Errorf("%s does not take the value leader: use %s", f.Name, own.Name)
+		}
 	}
-	if f.flags != nil && f.flags.Changed("faults") {
-		f.Warnf("--faults has no effect, because --faults-file replaces it")
-	}
-	for _, warning := range faultlist.FileWarnings(file) {
-		f.Warnf("--faults-file: %s", warning)
-	}
+	return nil
 }
 
 // On splits the selection into the faults that the cluster supports and those that must be skipped.

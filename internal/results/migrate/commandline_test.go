@@ -66,3 +66,8 @@ func TestStoredOptionsGetTodaysSpellings(t *testing.T) {
 		require.Equal(t, same, string(Options([]byte(same))))
 	}
 }
+
+func TestAMinimizedScenarioGetsTodaysWords(t *testing.T) {
+	require.Equal(t, "cluster of 3 with atMaxLeaderTicks step-down\nput abdicate 1\n",
+		Scenario("cluster of 3 with atMaxReign abdicate\nput abdicate 1\n"))
+}

@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -75,4 +76,13 @@ func Consistency(stored string) string {
 		}
 	}
 	return strings.Join(terms, ",")
+}
+
+// leadershipSetting matches the setting that says what a leader does when its time is over.
+var leadershipSetting = regexp.MustCompile(`\batMax(Reign|LeaderTicks)\s+\w+`)
+
+// Scenario returns the text of a scenario, such as a minimized one, in today's words.
+func Scenario(stored string) string {
+	words := strings.NewReplacer("atMaxReign", "atMaxLeaderTicks", "abdicate", "step-down")
+	return leadershipSetting.ReplaceAllStringFunc(stored, words.Replace)
 }

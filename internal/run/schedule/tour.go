@@ -46,7 +46,7 @@ func newTour(spec Spec, run Run) tour {
 	return t
 }
 
-// canTour reports whether a fault is meant for the leader, by its definition or by its value, as in kill=leader.
+// canTour reports whether a fault is meant for the leader, by its definition or by its value, as in reboot=leader.
 func canTour(f nemesis.Fault) bool {
 	return f.Role.Is == nemesis.RoleLeader || !f.Custom() && f.Role.Did != "" && f.Value.Now == nemesis.RoleLeader
 }

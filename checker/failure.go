@@ -15,7 +15,7 @@ type Failure struct {
 	Signature string `json:"signature"`
 	// Anomaly is the signature without the circumstances, such as "after a crash in the first start".
 	Anomaly string `json:"anomaly"`
-	// Kind is that of the first symptom. It is empty in the verdicts of earlier releases.
+	// Kind is that of the first symptom. It is empty if Signature is a former one.
 	Kind record.AnomalyKind `json:"kind,omitempty"`
 	// Cause is the kind of fault that is suspected, such as "power loss" or "torn-write, then power loss". It is
 	// "no fault" if there is no suspect.
@@ -85,7 +85,7 @@ type Suspect struct {
 	Text  string        `json:"text"` // what it did, in one sentence
 	// Within is the fault of which it is one action; empty if it is a fault by itself.
 	Within string `json:"within,omitempty"`
-	// Effect is what the fault declared that it may do. Earlier releases did not store it.
+	// Effect is what the fault declared that it may do. It is zero if unknown.
 	Effect record.Effect `json:"effect,omitzero"`
 	// FirstStart is true if it hit the first start of the cluster.
 	FirstStart bool `json:"first_start,omitempty"`

@@ -31,7 +31,7 @@ type Report struct {
 	Recipe     *progress.Recipe     `json:"recipe,omitempty"`      // set if the run followed a recipe
 	// Failovers lists the faults, changes of the primary and outages of a run on endpoints.
 	Failovers []stats.Failover `json:"failovers,omitempty"`
-	// Scope states what the verdict covers. It is nil in verdicts written by earlier releases.
+	// Scope states what the verdict covers. It is nil if that is unknown.
 	Scope *record.Scope `json:"scope,omitempty"`
 }
 

@@ -47,7 +47,7 @@ type ControlPlaneProbe struct {
 	// Direct is a connection from the pod to the API server's own address. It is empty if coup may not read that.
 	Direct Passage `json:"direct,omitempty"`
 	// Outbound is a connection from the pod that its packet filter treats like those to any address but a node's.
-	// It is empty in the runs of earlier releases.
+	// It is empty if it was not probed.
 	Outbound Passage `json:"outbound,omitempty"`
 	// Inbound is a connection to the pod that its packet filter treats like those of the operator and the kubelet.
 	Inbound Passage `json:"inbound"`

@@ -173,8 +173,7 @@ type Combination struct {
 	Requested string `json:"requested"` // see ConditionSet.String; empty if the round has no steering
 	// Round is the script of the other actors and, on healing, the steps that they took. It is nil if there are none.
 	Round *Round `json:"round,omitempty"`
-	// Actions lists all changes to the cluster. One that is not recorded as healed has lasted until the round was. Earlier
-	// releases recorded none.
+	// Actions lists all changes to the cluster. One that is not recorded as healed has lasted until the round was.
 	Actions []RoundAction `json:"actions,omitempty"`
 	// Peak is when all conditions had been caused, and none had been ended. It is 0 if the fault was healed before that.
 	Peak time.Duration `json:"peak_ns,omitempty"`

@@ -63,14 +63,13 @@ func (f Fault) networkEffect() faultspec.NetworkEffect {
 	return faultspec.NetworkIntact
 }
 
-// EffectOf returns the effect of the injection that an install event records. Earlier releases stored none, so their
-// faults are looked up. A fault that chooses what to do, such as the search for crash points, has the effect of its
-// choice.
+// EffectOf returns the effect of the injection that an install event records. If the event states none, its fault
+// is looked up. A fault that chooses what to do, such as the search for crash points, has the effect of its choice.
 func EffectOf(e Event) Effect {
 	effect := e.Effect
 	if effect == (Effect{}) {
 		f, builtIn := Find(e.Fault)
-		if !builtIn || e.Kind != nil || e.Shown != nil && !slices.Contains(f.Evidence, OfCommand) {
+		if !builtIn || e.Kind != nil {
 			f = Recorded(e)
 		}
 		effect = f.Declared()

@@ -19,7 +19,8 @@ func TestEffectOfAnEventThatStoresNone(t *testing.T) {
 		faultspec.FilesRefused:    {{Fault: "fail-write"}, {Fault: "no-space", Outcome: Outcome{Shown: &Shown{}}}},
 		faultspec.FilesFailedCall: {{Fault: "fail-fsync"}, {Fault: CrashPointSearch, Outcome: Outcome{CrashPoint: failed}}},
 		faultspec.FilesModified:   {{Fault: "flip-bits"}},
-		"":                        {{Fault: "split", Outcome: Outcome{Shown: &Shown{}}}, {Fault: "mine", Kind: &Kind{Class: ClassOther}}},
+		"": {{Fault: "split", Kind: &Kind{Class: ClassOperator},
+			Outcome: Outcome{Shown: &Shown{}}}, {Fault: "mine", Kind: &Kind{Class: ClassOther}}},
 	} {
 		for _, e := range events {
 			assert.Equal(t, want, EffectOf(e).Files, e.Fault)

@@ -74,7 +74,7 @@ type Outcome struct {
 	// Refused means that the fault was skipped because its command returned an error.
 	Refused bool `json:"refused,omitempty"`
 	// HungShutdown means that a node was killed because it did not stop within its grace period. It is set when a
-	// failure is stored. Use ShutdownHung, which also handles older records.
+	// failure is stored. Use ShutdownHung, which also works before that.
 	HungShutdown *bool `json:"hung_shutdown,omitempty"`
 	// CleanShutdown means that a node stopped cleanly on its signal. Use StoppedCleanly, which also handles the faults
 	// whose success implies that.
@@ -182,21 +182,17 @@ type Event struct {
 	Follows int `json:"follows,omitempty"`
 	// Brief means that the schedule did not hold the fault until clients had tried each type of operation under it.
 	Brief bool `json:"brief,omitempty"`
-	// Load is how clients worked during a Brief fault; see strategy.Load. It is empty in older records.
+	// Load is how clients worked during a Brief fault; see strategy.Load.
 	Load string `json:"load,omitempty"`
 	// Prefer is the role or the nodes at which the schedule aimed the fault; see Fault.AimedAt.
 	Prefer string `json:"prefer,omitempty"`
 	// Like is the ID of the fault whose random choices this one repeated; 0 if it made its own.
 	Like int `json:"like,omitempty"`
-	// FirstStart marks a fault in the first phase of a run. Use InFirstStart, which also handles older records.
+	// FirstStart marks a fault that hit the first start of the cluster.
 	FirstStart bool `json:"first_start,omitempty"`
 	// Abandoned means that coup did not wait for the action to succeed, because it was about to discard the cluster.
 	Abandoned bool `json:"abandoned,omitempty"`
-	// Effect is what the fault declared. Use EffectOf, which also handles older records.
+	// Effect is what the fault declared. Use EffectOf, which also works before the event is stored.
 	Effect Effect `json:"effect,omitzero"`
 	Outcome
 }
-
-// InFirstStart reports whether the fault hit the first start of the cluster. Earlier releases marked such faults with
-// negative IDs.
-func (e Event) InFirstStart() bool { return e.FirstStart || e.ID < 0 }

@@ -35,7 +35,7 @@ func Recorded(e Event) Fault {
 	switch {
 	case e.Kind != nil:
 		f.Class, f.Halts, f.Evidence, f.Role = e.Kind.Class, e.Kind.Halts, e.Kind.Evidence, e.Kind.Role
-	case e.Shown != nil: // earlier releases recorded no kind
+	case e.Shown != nil: // a built-in fault that runs commands
 		f.Class = ClassOperator
 	default:
 		for _, a := range serviceFaults {

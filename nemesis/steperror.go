@@ -1,16 +1,9 @@
 package nemesis
 
-import (
-	"strings"
-
-	"coup/internal/faultspec"
-)
+import "coup/internal/faultspec"
 
 // noRollback introduces the part of a healed upgrade's Reason that explains why it was not rolled back.
 const noRollback = "the upgrade cannot be rolled back, so all nodes keep the second program: "
-
-// legacyNoRollback is the wording of noRollback in run directories that earlier releases wrote.
-const legacyNoRollback = "there is no way back, so all nodes stay with the second program: "
 
 // StepError takes the outcome of healing a periodic fault and returns the error of a step that failed while the fault
 // was active. It returns "" if no step failed, or if the fault is not healed.
@@ -21,9 +14,7 @@ func (o Outcome) StepError() string {
 	if o.FailedStep != nil {
 		return *o.FailedStep
 	}
-	step, _, _ := strings.Cut(o.Reason, noRollback) // earlier releases stored only the sentence
-	step, _, _ = strings.Cut(step, legacyNoRollback)
-	return strings.TrimSuffix(step, "; ")
+	return o.Reason
 }
 
 // ShutdownHung reports whether a node was killed because it did not stop within its grace period.

@@ -235,7 +235,7 @@ func (j *objectCheck) holds(tokens bool, minimum leaseMinimum) (all []*hold) {
 		}
 	}
 	for _, h := range all {
-		// Earlier releases also abandoned locks with handles, so in a run those may expire too.
+		// A run's history may also abandon a lock that has a handle, so those may expire too.
 		lease := tokens || minimum != nil && h.taken.Out != nil
 		if !lease && h.back == nil && !h.tried {
 			h.until = record.Never

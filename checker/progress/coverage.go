@@ -36,8 +36,8 @@ type CoverageRow struct {
 	// Others holds the counts of all other operation types.
 	Others  map[history.F]*Count `json:"others,omitempty"`
 	OKAfter int                  `json:"ok_after"` // successes invoked between its healing and its next injection
-	// Under and After count, by operation type, the work during and after the fault. They are nil in older records and
-	// for a run that ended early.
+	// Under and After count, by operation type, the work during and after the fault. They are nil for a run that
+	// ended early.
 	Under Tries                `json:"under,omitempty"`
 	After Tries                `json:"after,omitempty"`
 	Joint *record.JointChanges `json:"joint,omitempty"`

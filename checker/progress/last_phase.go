@@ -48,7 +48,7 @@ func (a *availability) lastPhase(before, since *Work, whole time.Duration) lastP
 		case lack.Unseen || lack.effective() > 0:
 			continue
 		case lack.Asked-lack.Worked < minSample || !a.exceeds(lack.Span, a.options.maxWait()):
-			// A run that did not wait for a single type ended early, or is older than the rule that requires it.
+			// A run that did not wait for a single type ended early, or did not have to.
 			if gaveUp(a.evidence, GoalRecovered) || t.Again > 0 && t.Final > 0 && fellSilent(lack.Node, before, since) {
 				p.untested = append(p.untested, lack.String())
 			}

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// formerWarmUp is the length of the baseline in a record that does not state it.
-	formerWarmUp = 3 * time.Second
+	// defaultBaseline is the length of the baseline in a record that does not state it.
+	defaultBaseline = 3 * time.Second
 	// relapseTime is the time without failures after which a share has ended.
 	relapseTime = 2 * requests.MaxProbation
 )
@@ -28,7 +28,7 @@ type shareWatch struct {
 }
 
 func newShareWatch(e *record.Evidence, shares *requests.Shares) shareWatch {
-	baseline := cmp.Or(e.Timeline.Baseline, e.Timeline.Load+formerWarmUp)
+	baseline := cmp.Or(e.Timeline.Baseline, e.Timeline.Load+defaultBaseline)
 	return shareWatch{Shares: shares, baseline: baseline, latest: map[*requests.Share]*requests.Streak{}}
 }
 

@@ -403,8 +403,8 @@ func (l Lack) neverServed() bool { return l.Unseen && l.Asked >= minSample }
 func (l Lack) String() string { return strings.TrimSpace(string(l.Kind) + " " + l.Node) }
 
 // workBeforeAndAfter returns the work before the first fault and the work in the last phase, in which all faults are
-// healed and clients continue to show that everything works. whole is the start of that phase. Older records do not
-// have the phase, so the time since the last fault is used instead.
+// healed and clients continue to show that everything works. whole is the start of that phase. In a record without
+// the phase, the time since the last fault is used instead.
 func workBeforeAndAfter(e record.Evidence, options Options) (before, since Work, whole time.Duration) {
 	first, whole := record.Never, e.Timeline.Load
 	for _, f := range e.Faults {

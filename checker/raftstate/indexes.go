@@ -85,7 +85,7 @@ func Indexes(evidence record.Evidence, options Options) record.Finding {
 }
 
 // checkNewWrites reports a write of the recovery check that took the place of a committed entry. It returns when the
-// first change of that check was acknowledged, or 0 for an older record, which has no such check.
+// first change of that check was acknowledged, or 0 if the run has no such check.
 func checkNewWrites(finding *record.Finding, e record.Evidence, most record.Observation) (settled time.Duration) {
 	if e.Timeline.Again == 0 {
 		return 0

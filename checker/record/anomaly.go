@@ -38,8 +38,8 @@ type Anomaly struct {
 	// FirstStart lists the crash points that were hit, if the anomaly concerns a cluster that did not survive a crash in
 	// its first start. The kind is then AnomalyNoCluster or AnomalyCannotRestart.
 	FirstStart []string `json:"first_start,omitempty"`
-	// Wording is the sentence from which earlier releases derived the signature, for the kinds that they did not know.
-	// It only keeps old known-failure entries matching. [Anomaly.Reason] sets it.
+	// Wording is the sentence from which the former signature is derived, for the kinds that need it. It only keeps
+	// known-failure entries matching. [Anomaly.Reason] sets it.
 	Wording string `json:"wording,omitempty"`
 }
 

@@ -115,17 +115,16 @@ func (s Span) Length() time.Duration { return s.To - s.From }
 // A Timeline holds the start time of each phase of a run. Zero means that the phase was never reached.
 type Timeline struct {
 	// Formed is when the faults of the first start were over, and left the cluster that the history describes. It is 0 if
-	// there were none, and in older records.
+	// there were none.
 	Formed time.Duration `json:"formed,omitempty"`
 	Load   time.Duration `json:"load"`  // the workload starts, with a warm-up before the first fault
 	Quiet  time.Duration `json:"quiet"` // the workload has ended and all faults are healed
-	// Again is when clients resumed, to continue until each operation type had worked since the last fault. It is 0 in
-	// older records.
+	// Again is when clients resumed, to continue until each operation type had worked since the last fault. It is 0 if
+	// they did not.
 	Again time.Duration `json:"again,omitempty"`
 	Final time.Duration `json:"final"` // the final reads start
 	End   time.Duration `json:"end"`
-	// Baseline is when the health probe had measured how reliable the cluster is. It is 0 in simulated runs, and in
-	// older records.
+	// Baseline is when the health probe had measured how reliable the cluster is. It is 0 without a probe.
 	Baseline time.Duration `json:"baseline,omitempty"`
 	// Interrupted is true if an interrupt or a violation ended the run, so its last phase may not have had enough time.
 	Interrupted bool `json:"interrupted,omitempty"`

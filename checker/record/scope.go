@@ -37,7 +37,7 @@ type Scope struct {
 	// Porcupine decided, alone or as a cross-check of coup's own algorithm.
 	Keys          int `json:"keys"`
 	PorcupineKeys int `json:"porcupine_keys"`
-	// PorcupineOps counts the operations on the registers that Porcupine decided. It is 0 before release 0.10.0.
+	// PorcupineOps counts the operations on the registers that Porcupine decided. It is 0 if unknown.
 	PorcupineOps int `json:"porcupine_operations,omitempty"`
 	// LinearizableOps counts the operations on those registers that were found linearizable.
 	LinearizableOps int `json:"linearizable_operations,omitempty"`
@@ -46,7 +46,7 @@ type Scope struct {
 	// Leaders counts the leaderships that nodes reported, and MembershipChanges the changes that they acknowledged.
 	Leaders           int `json:"leaders,omitempty"`
 	MembershipChanges int `json:"membership_changes,omitempty"`
-	// Disruptions is nil for a history without a run, and before release 0.10.0.
+	// Disruptions is nil if they were not counted, as for a history without a run.
 	Disruptions *Disruptions `json:"disruptions,omitempty"`
 	// Consistency is set if registers or sets were checked against less than linearizability.
 	Consistency *Consistency `json:"consistency,omitempty"`

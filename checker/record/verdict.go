@@ -10,7 +10,7 @@ type Reason struct {
 	Verdict Verdict `json:"verdict"`
 	Checker string  `json:"checker"` // name of the checker that found it
 	Text    string  `json:"text"`    // one sentence, with the relevant numbers
-	// Anomaly holds the facts of a violation or an outage. It is nil in the verdicts of earlier releases.
+	// Anomaly holds the facts of a violation or an outage.
 	Anomaly *Anomaly `json:"anomaly,omitempty"`
 	// Rule names the violated invariant, such as I9, and is empty if the checker has only one. At is when the violation
 	// appeared, since the run began, or 0 if that is unknown.

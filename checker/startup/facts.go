@@ -17,7 +17,7 @@ type Facts struct {
 	Crashed    bool   `json:"crashed,omitempty"`    // coup has injected crashes into the first start
 	// Grace is how long the nodes may show a mistake that their own initialization can cure, such as a missing user.
 	Grace time.Duration `json:"grace_ns,omitempty"`
-	// Limit is how long a start may take, whether the user has set that or not. It is 0 in older records.
+	// Limit is how long a start may take, whether the user has set that or not. It is 0 if unknown.
 	Limit    time.Duration `json:"limit_ns,omitempty"`
 	Failover time.Duration `json:"failover_ns,omitempty"` // as declared; 0 if it is not
 	// Unchanged is the time since the latest sign of progress: a node began to respond, or the cluster formed.

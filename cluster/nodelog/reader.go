@@ -141,7 +141,7 @@ func Read(run fs.FS, name string, offset int64, visit func(Entry) bool) error {
 }
 
 // Logs returns the paths from which to read each line of a run once: the streams, and the plain logs that are in none.
-// Those come from an earlier release, a service that coup did not start, or a user's own environment.
+// Those come from a service that coup did not start, or from a user's own environment.
 func Logs(run fs.FS) []string {
 	plain := NotEmpty(run, Written(run))
 	streams := Streams(run)

@@ -42,7 +42,7 @@ func resultOfSearch(s search.Result) runResult {
 
 // resultOf returns the runResult of a verdict. dir is empty for a standalone history.
 func resultOf(dir string, checked checker.Report) runResult {
-	result := runResult{Verdict: rundir.Verdict{Schema: 1, Report: checked}}
+	result := runResult{Verdict: rundir.NewVerdict(checked)}
 	if dir != "" {
 		result.Run, result.Page = terminal.RelativePath(dir), terminal.RelativePath(report.Page(dir))
 	}

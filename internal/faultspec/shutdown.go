@@ -14,5 +14,4 @@ func HungShutdown(grace time.Duration, signal string) error {
 var hungShutdown = regexp.MustCompile(`it was still running \S+ after SIG\w+, and was killed`)
 
 // IsHungShutdown reports whether a text contains that error, whose type is lost on its way from a remote machine.
-// Older records have only this text, so its present wording must keep matching.
 func IsHungShutdown(text string) bool { return hungShutdown.MatchString(text) }

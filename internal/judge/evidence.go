@@ -52,8 +52,8 @@ func evidenceOf(r rundir.Record, actions ActionLogCheck) record.Evidence {
 		e.Timeline.Load = e.Ops[0].Invoke // killed before it recorded the phase
 	}
 	addCorruption(&e, r.Corruption...)
-	first := slices.DeleteFunc(slices.Clone(r.Faults), func(e nemesis.Event) bool { return !e.InFirstStart() })
-	events := slices.DeleteFunc(slices.Clone(r.Faults), nemesis.Event.InFirstStart)
+	first := slices.DeleteFunc(slices.Clone(r.Faults), func(e nemesis.Event) bool { return !e.FirstStart })
+	events := slices.DeleteFunc(slices.Clone(r.Faults), func(e nemesis.Event) bool { return e.FirstStart })
 	var firstErr, err error
 	e.FirstStart, firstErr = JoinFaults(first)
 	e.Faults, err = JoinFaults(events)

@@ -24,7 +24,7 @@ func recordedScope(info rundir.Info, events []nemesis.Event) record.Scope {
 	for _, e := range events {
 		s.Note(e.Notes...)
 		// The checkers never see the faults that hit a first start.
-		if e.InFirstStart() && e.Result == nemesis.ResultInstalled && !slices.Contains(s.Injected, e.Fault) {
+		if e.FirstStart && e.Result == nemesis.ResultInstalled && !slices.Contains(s.Injected, e.Fault) {
 			s.Injected = append(s.Injected, e.Fault)
 		}
 		// A fault that succeeded has a reason only if one of its steps went wrong.

@@ -8,7 +8,7 @@ import (
 
 // A Finding is a response that no correct database can give.
 type Finding struct {
-	Code Code `json:"code"` // empty in the records of earlier releases
+	Code Code `json:"code"` // empty if only the text of the error is known
 	// Subject is the table, index, constraint or server error that is part of the signature, if the code has one.
 	Subject string `json:"subject,omitempty"`
 	Kind    string `json:"kind,omitempty"` // of the statement that caused it, which a search then avoids
@@ -34,7 +34,7 @@ func (f Finding) String() string {
 // Findings are the findings of one operation.
 type Findings []Finding
 
-// The marks in the text of an error. Earlier releases recorded only that text.
+// The marks in the text of an error.
 const damageMark, nextFinding = "[damage] ", "\nAlso: "
 
 func kindMark(kind string) string { return "[" + kind + "] " }
@@ -65,8 +65,8 @@ func (all Findings) Encode(redact func(string) string) string {
 	return string(data)
 }
 
-// DecodeFindings is the inverse of [Findings.Encode]. If encoded holds no findings, as in the records of earlier
-// releases, it takes them from the text of their error.
+// DecodeFindings is the inverse of [Findings.Encode]. If encoded holds no findings, it takes them from the
+// text of their error.
 func DecodeFindings(encoded, text string) (all Findings) {
 	if json.Unmarshal([]byte(encoded), &all) == nil && len(all) > 0 {
 		return all

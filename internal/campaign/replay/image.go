@@ -11,7 +11,7 @@ import (
 func (r *Recording) addSimulatedCrash(crash []nemesis.Event) (err error) {
 	over := map[int]bool{}
 	for _, e := range r.events {
-		over[e.ID] = e.End <= crash[0].Start && !crash[0].InFirstStart()
+		over[e.ID] = e.End <= crash[0].Start && !crash[0].FirstStart
 	}
 	earlier := slices.DeleteFunc(slices.Clone(r.events), func(e nemesis.Event) bool { return !over[e.ID] })
 	r.events = append(earlier, crash...)

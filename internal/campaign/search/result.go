@@ -48,8 +48,9 @@ type Result struct {
 }
 
 func newResult(s Search) Result {
-	return Result{Schema: migrate.Clusters.Version, KeepGoing: s.KeepGoing, Workers: s.Workers, Duration: s.Setup.Options.Duration,
-		Repeat: s.Setup.Options.Repeat, Known: s.Setup.KnownFailures(), started: s.Now(), Grows: s.Grows,
+	return Result{Schema: migrate.Clusters.Version, KeepGoing: s.KeepGoing, Workers: s.Workers,
+		Duration: s.Setup.Options.Duration,
+		Repeat:   s.Setup.Options.Repeat, Known: s.Setup.KnownFailures(), started: s.Now(), Grows: s.Grows,
 		Implied: s.Implied}
 }
 
@@ -100,7 +101,7 @@ func (r Result) Unseen() []checker.KnownFailure {
 	var causes []string
 	for _, c := range r.Clusters {
 		if c.Dir != "" && len(r.Known) > 0 {
-			events, _, _ := rundir.ReadLines[nemesis.Event](filepath.Join(c.Dir, rundir.FileFaults)) // no record, no advice
+			_, events, _ := rundir.LoadFaults(c.Dir) // no record, no advice
 			causes = append(causes, failure.InjectedCauses(events)...)
 		}
 	}

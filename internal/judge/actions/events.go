@@ -23,7 +23,7 @@ type Injection struct {
 	// Observed holds clauses on the state of the cluster that it helped to cause, which was seen at ObservedAt.
 	Observed   []string
 	ObservedAt time.Duration
-	// Former is the sum that stood for this action and others until release 0.8.0, or nil. Users have stored its cause.
+	// Former is the sum of this action and others that has its former cause, or nil. Users have stored that cause.
 	Former *Injection
 }
 
@@ -37,7 +37,7 @@ func Injections(events []nemesis.Event) (all []Injection) {
 			continue
 		}
 		sum := sumOf(whole)
-		if round.Requested != "" && len(round.Actions) == 0 { // the first releases with rounds recorded no actions
+		if round.Requested != "" && len(round.Actions) == 0 { // only the sum is known
 			all = append(all, sum)
 		}
 		for _, part := range whole.Heal.Actions() {

@@ -204,7 +204,7 @@ func HasSignature(f checker.Failure, signature string) bool {
 
 // Same reports whether a failure repeats a recorded one.
 func Same(f, recorded checker.Failure) bool {
-	if recorded.Kind == "" { // an earlier release recorded it
+	if hasOnlyFormerSignature(recorded) {
 		return HasSignature(f, recorded.Signature)
 	}
 	// A run that stops at its first violation may not show whether a missed write comes back.

@@ -119,7 +119,7 @@ func (l Logs) eachLine(node string, faults []*fault, visit func(line []byte, las
 	}
 }
 
-// isMarked reports whether Sizes covers a log. Earlier releases did not record the sizes of log files.
+// isMarked reports whether Sizes covers a log.
 func (l Logs) isMarked(name string) bool {
 	for _, sizes := range l.Sizes {
 		if _, marked := sizes[name]; marked {

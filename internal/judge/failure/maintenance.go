@@ -15,7 +15,7 @@ func afterMaintenance(operation, crash string) string {
 	return "maintenance " + operation + ", then " + crash
 }
 
-// maintenancePrefix matches the start of such a cause. Earlier releases wrote anyMaintenance instead.
+// maintenancePrefix matches the start of such a cause. The former cause has anyMaintenance instead.
 var maintenancePrefix = regexp.MustCompile(`^maintenance(?: [^ ,]+)?, then `)
 
 const anyMaintenance = "maintenance, then "

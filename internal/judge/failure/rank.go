@@ -143,7 +143,7 @@ func (s *symptom) candidates(faults []*fault) []*fault {
 	candidates := slices.DeleteFunc(slices.Clone(faults), func(f *fault) bool { return f.begun > s.at })
 	if s.firstStart { // all others hit other clusters
 		for _, f := range slices.Backward(candidates) {
-			if f.InFirstStart() && !slices.ContainsFunc(f.hits, func(c *nemesis.CrashPoint) bool {
+			if f.FirstStart && !slices.ContainsFunc(f.hits, func(c *nemesis.CrashPoint) bool {
 				return !slices.Contains(s.Anomaly.FirstStart, c.Hit.Point)
 			}) && len(f.hits) > 0 {
 				return []*fault{f}
@@ -152,7 +152,7 @@ func (s *symptom) candidates(faults []*fault) []*fault {
 		return nil
 	}
 	for i, f := range slices.Backward(candidates) { // only the last first start made the cluster of the workload
-		if f.InFirstStart() {
+		if f.FirstStart {
 			if candidates = candidates[i:]; f.discarded {
 				candidates = candidates[1:]
 			}
@@ -231,7 +231,7 @@ func (f *fault) precursor(faults []*fault, nodes []string) *fault {
 	earlier := faults[i-1]
 	damages := (earlier.mayDamage() || len(earlier.maintained()) > 0 && f.Follows == earlier.ID) && !earlier.unproven
 	shared := slices.ContainsFunc(earlier.Targets, func(node string) bool { return slices.Contains(f.killed, node) })
-	if !damages || !shared || earlier.InFirstStart() || earlier.touch(nodes) < secondNode {
+	if !damages || !shared || earlier.FirstStart || earlier.touch(nodes) < secondNode {
 		return nil
 	}
 	return earlier

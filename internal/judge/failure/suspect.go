@@ -212,7 +212,7 @@ func (f *fault) damagedFile(s *symptom) string {
 // describe returns the fault as a suspect for a symptom.
 func (f *fault) describe(s *symptom) checker.Suspect {
 	suspect := checker.Suspect{ID: f.ID, Fault: f.Fault, Cause: f.cause, At: f.begun, Nodes: f.Targets,
-		Effect: nemesis.EffectOf(f.Event), FirstStart: f.InFirstStart(), Within: f.source.Within,
+		Effect: nemesis.EffectOf(f.Event), FirstStart: f.FirstStart, Within: f.source.Within,
 		Text: f.withMaintenance(f.action(s)) + f.losses(s) + "." + f.whereText() + f.lastSteps(s)}
 	if len(f.hits) > 0 && len(s.nodes) > 0 && slices.Contains(f.TriggerKills, s.nodes[0]) {
 		suspect.Text += fmt.Sprintf(" Before that, %s lost power so that it would reach a crash point.", s.nodes[0])
@@ -223,7 +223,7 @@ func (f *fault) describe(s *symptom) checker.Suspect {
 	}
 	for _, c := range slices.Backward(f.relevantHits(s)) {
 		alone := *c
-		if f.InFirstStart() {
+		if f.FirstStart {
 			alone.Trigger = crashpoint.FirstStart // also for a hit during the recovery
 		}
 		if nemesis.Recorded(f.Event).SearchesCrashPoints() && !slices.Contains(suspect.Repeat, alone.Spell()) {
@@ -243,7 +243,7 @@ func (f *fault) action(s *symptom) string {
 		return f.connectionAction()
 	}
 	when := "at " + format.Time(f.begun)
-	if f.InFirstStart() {
+	if f.FirstStart {
 		when = "in the first start"
 	} else if hang := s.changesHangSince(); f.class == nemesis.ClassMembership && f.begun < hang && hang < f.cleared {
 		when = fmt.Sprintf("from %s until changes began to hang at %s", format.Time(f.begun), format.Time(hang))

@@ -193,9 +193,21 @@ func notWordChars(r rune) bool {
 	return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '-' && r != '_'
 }
 
+// AnomalyOf returns the facts behind a violation or an outage. A reason that states none is known only by its text.
+func AnomalyOf(r record.Reason) record.Anomaly {
+	if r.Anomaly != nil && r.Anomaly.Kind != "" {
+		return *r.Anomaly
+	}
+	a := record.Anomaly{Kind: record.AnomalyOther, Rule: r.Rule, At: r.At, Count: r.More, Message: r.Text}
+	if r.More > 0 {
+		a.Kind = record.AnomalyMore
+	}
+	return *a.Reason(r.Verdict, "%s", r.Text).Anomaly
+}
+
 // classify derives what it can from a reason alone. nodes lists the names of all nodes.
 func classify(index int, r record.Reason, nodes []string) *symptom {
-	a := AnomalyOf(r, nodes)
+	a := AnomalyOf(r)
 	r.Anomaly, r.Rule = &a, cmp.Or(r.Rule, a.Rule)
 	s := &symptom{Reason: r, index: index, role: primary, count: 1, nodes: a.Nodes, firstStart: len(a.FirstStart) > 0}
 	s.since, s.at = span(r)

@@ -24,7 +24,7 @@ type Record struct {
 	Events  []nemesis.Event `json:"events"` // describe the simulated crash like an injected fault
 	// Incidents are either exits, matching log lines or one missed deadline. There are none if the data was wrong.
 	Incidents []record.Incident `json:"incidents,omitempty"`
-	// Data is set if the data was wrong. Earlier releases did not store it.
+	// Data is set if the data was wrong.
 	Data *DataCheck `json:"data,omitempty"`
 	// Outside lists the directories outside {data} that the nodes have changed since the crash.
 	Outside []string `json:"outside,omitempty"`

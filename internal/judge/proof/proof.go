@@ -27,8 +27,8 @@ type Discrepancy struct {
 type Run struct {
 	Members []string // the members when no fault is active; empty if unknown
 	// Simulated relaxes two checks. Background faults may destroy a simulated node permanently, so its restart needs no
-	// proof. A simulation also adds nodes of its own, which faults in older releases targeted without effect. Such
-	// faults are skipped, so that the verdicts of those runs do not change.
+	// proof. A simulation also adds nodes of its own, on which a fault has no effect. A fault that targets only those
+	// is skipped.
 	Simulated bool
 }
 

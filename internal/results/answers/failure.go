@@ -175,7 +175,7 @@ func VisualizationOf(dir, link string, r checker.Report, signature string) Visua
 	for _, reason := range append(reasons, r.Reasons...) {
 		name := PageOf(r, reason)
 		if _, err := os.Stat(filepath.Join(dir, rundir.DirPages, name)); err == nil && name != "" {
-			key := cmp.Or(failure.AnomalyOf(reason, nil).Key, "the object")
+			key := cmp.Or(failure.AnomalyOf(reason).Key, "the object")
 			return Visualization{Key: key, Path: path.Join(link, rundir.DirPages, name)}
 		}
 	}
@@ -187,7 +187,7 @@ func PageOf(r checker.Report, reason record.Reason) string {
 	if reason.Checker != checker.NameLinearizability {
 		return reason.Page
 	}
-	key := failure.AnomalyOf(reason, nil).Key
+	key := failure.AnomalyOf(reason).Key
 	for _, suspect := range r.Linearizability.Suspect {
 		if suspect.Key == key && suspect.Page != "" {
 			return suspect.Page

@@ -66,8 +66,7 @@ func injected(s *record.Scope) string {
 	return "no faults were injected"
 }
 
-// disruptions returns those of a verdict. An earlier release has recorded only the exits after which it timed a
-// recovery.
+// disruptions returns those of a verdict. If it has not counted them, only the exits with a timed recovery are known.
 func disruptions(r checker.Report) *record.Disruptions {
 	if r.Scope.Disruptions != nil {
 		return r.Scope.Disruptions
@@ -85,7 +84,7 @@ func disruptions(r checker.Report) *record.Disruptions {
 // with other faults is not timed.
 func failover(r checker.Report) string {
 	if r.Scope.Disruptions == nil {
-		return failoverOfOldVerdict(r.Recovery)
+		return failoverByFault(r.Recovery)
 	}
 	count, median, longest := r.Scope.Disruptions.FailoverTimes()
 	text := "none was measured"
@@ -102,8 +101,8 @@ func failover(r checker.Report) string {
 	return text
 }
 
-// failoverOfOldVerdict has a median for each fault type, because medians cannot be merged.
-func failoverOfOldVerdict(recovery []stats.Recovery) string {
+// failoverByFault has a median for each fault type, because medians cannot be merged.
+func failoverByFault(recovery []stats.Recovery) string {
 	var parts []string
 	for _, took := range recovery {
 		if EndsLeader(took.Fault) && took.Median > 0 {

@@ -86,7 +86,7 @@ func violates(r checker.Report, name string) bool {
 // checked says how much was found linearizable, and how much of that by Porcupine.
 func (t Test) checked(s *record.Scope) string {
 	text := format.Of(s.Keys, "key")
-	if s.LinearizableOps > 0 { // it is missing in the verdicts of earlier releases
+	if s.LinearizableOps > 0 {
 		text = format.Of(s.LinearizableOps, "operation") + " on " + text
 	}
 	text = strings.TrimSpace(text + " " + t.Part)

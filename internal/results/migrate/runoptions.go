@@ -37,6 +37,8 @@ func Options(stored json.RawMessage) json.RawMessage {
 			convertOption(planned, "fault", fault)
 		}
 	}
+	share, _ := options["share"].(map[string]any)
+	delete(share, "seed") // it no longer has a meaning
 	turns, _ := options["earlier_turns"].(map[string]any)
 	for name := range turns {
 		renameOption(turns, name, fault(name))

@@ -23,7 +23,7 @@ func TestIncidentsAreRequiredFromVersion2(t *testing.T) {
 	require.NoError(t, run.Incident(served))
 	info, evidence, err := judge.Load(run.Dir())
 	require.NoError(t, err)
-	require.Equal(t, 2, info.RecordVersion)
+	require.Equal(t, 3, info.RecordVersion)
 	require.Equal(t, []record.Incident{served}, evidence.Incidents)
 
 	require.NoError(t, os.Remove(filepath.Join(run.Dir(), rundir.FileIncidents)))

@@ -95,7 +95,7 @@ func TestARunIsRecordedAndChecked(t *testing.T) {
 	require.Equal(t, record.Pass, report.Verdict, "%v", report.Reasons)
 	require.Equal(t, 571, report.Stats.Invoked)
 
-	require.Equal(t, rundir.Verdict{Schema: 1, Report: report}, verdictOf(t, run.Dir()))
+	require.Equal(t, rundir.NewVerdict(report), verdictOf(t, run.Dir()))
 	loaded, evidence, err := judge.Load(run.Dir())
 	require.NoError(t, err)
 	i.Schema, i.Lines = 1, map[string]int{rundir.FileHistory: 1142, rundir.FileFaults: 2, rundir.FileObservations: 1}

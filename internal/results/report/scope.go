@@ -18,7 +18,7 @@ import (
 type ScopeLine struct{ Label, Text string }
 
 // ScopeLines describes a scope for people. The brief form, for terminals, omits the reasons, counts many faults by
-// class, and shows only the first few notes. It returns nil for a verdict of an earlier release, which has none.
+// class, and shows only the first few notes. It returns nil if s is nil.
 func ScopeLines(s *record.Scope, brief bool) (lines []ScopeLine) {
 	if s == nil {
 		return nil

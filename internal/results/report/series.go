@@ -139,7 +139,7 @@ func (s Series) Write(dir string) error {
 		s.Tables = append(slices.Clip(s.Tables), ScopeTable(s.Scope, "runs"))
 	}
 	info := s.Info
-	info.Schema = rundir.Schema
+	info.Schema, info.RecordVersion = rundir.Schema, rundir.RecordVersion
 	if s.Answers.Failure == nil {
 		s.Answers.Verdict, s.Answers.Headline = s.Verdict, s.Meaning()
 	}
@@ -147,7 +147,7 @@ func (s Series) Write(dir string) error {
 	read.Findings = slices.DeleteFunc(read.Findings, func(f Finding) bool { return f.InTop })
 	return errors.Join(
 		rundir.WriteJSON(filepath.Join(dir, rundir.FileVerdict),
-			rundir.Verdict{Schema: rundir.Schema, Report: checked.Bounded()}),
+			rundir.NewVerdict(checked.Bounded())),
 		rundir.WriteJSON(filepath.Join(dir, FileSeries), info),
 		rundir.WriteWhole(Page(dir), func(w io.Writer) error { return seriesPage.Execute(w, read) }),
 		rundir.WriteWhole(filepath.Join(dir, fileJUnit), func(w io.Writer) error {

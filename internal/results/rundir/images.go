@@ -16,7 +16,7 @@ import (
 type ImageFailure struct {
 	checker.Failure
 	Events []nemesis.Event `json:"events"`
-	// Trials holds the facts of the trials that showed it. Earlier releases stored none.
+	// Trials holds the facts of the trials that showed it. Without them, it is not checked again.
 	Trials []imagetrial.Record `json:"trials,omitempty"`
 }
 

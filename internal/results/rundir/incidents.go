@@ -10,10 +10,6 @@ import (
 	"coup/internal/judge/exits"
 )
 
-// RecordVersion is the version of a run's records. Version 2 added incidents.jsonl. Earlier runs have no number, and
-// store the findings about exits, logs and deadlines in run.json instead.
-const RecordVersion = 2
-
 // Incident appends an incident, without buffering. It also works after Close, because nodes outlive the workload.
 func (r *Run) Incident(incident record.Incident) error {
 	file, err := os.OpenFile(filepath.Join(r.dir, FileIncidents), os.O_WRONLY|os.O_APPEND, 0)

@@ -41,23 +41,23 @@ type Info struct {
 	Check   CheckOptions    `json:"check"`
 	Scope   record.Scope    `json:"scope,omitzero"` // see record.Evidence
 	Started time.Time       `json:"started"`
-	// Build identifies the program, the scripts and the image of real nodes. It is empty in older runs.
+	// Build identifies the program, the scripts and the image of real nodes. It may be empty.
 	Build string `json:"build,omitempty"`
 	// Commit is the git commit of the system's checkout when the run began, as from checkout.Commit. It may be empty.
 	Commit string `json:"commit,omitempty"`
 	// EarlierPasses lists the latest commits that have passed the same test, the oldest first.
 	EarlierPasses []Pass `json:"earlier_passes,omitempty"`
-	// Window is nil unless the run is a window of a soak. It is also nil in soaks before release 0.10.0.
+	// Window is nil unless the run is a window of a soak.
 	Window *Window `json:"window,omitempty"`
 	// AddedScope is what the additional clusters of a default run have tested; see Supplement.
 	AddedScope *record.Scope `json:"added_scope,omitempty"`
-	// RecordVersion is the version of the run's records. It is 0 in runs without incidents.
+	// RecordVersion is the version in which the run's files are stored. Reading converts them to the current one.
 	RecordVersion int `json:"record_version,omitempty"`
 	// Extension is the user's program that defined the workload. It is nil for a built-in workload.
 	Extension *Extension `json:"extension,omitempty"`
 	// Endpoints describes the nodes if they are endpoints.
 	Endpoints []record.Endpoint `json:"endpoints,omitempty"`
-	// UTCOffset is the offset of the local time zone at the start, in seconds east of UTC. It is nil in older runs.
+	// UTCOffset is the offset of the local time zone at the start, in seconds east of UTC. It is nil if unknown.
 	UTCOffset *int `json:"utc_offset_s,omitempty"`
 	// Clock is the wall-clock time at which the run's clock was zero. All times in the run's records are relative to
 	// it.
@@ -136,7 +136,7 @@ type CheckOptions struct {
 	Waivers *Waivers `json:"waivers,omitempty"`
 	// Definitions has a digest of each part of the system file that defines a fault, by its key.
 	Definitions map[string]string `json:"definitions,omitempty"`
-	// Operations are the operation types that the workload generated; empty in older records.
+	// Operations are the operation types that the workload generated; empty if unknown.
 	Operations []history.F `json:"operations,omitempty"`
 	// Lease is the clock assumption that the system's leases rely on. It is nil if there are no leases.
 	Lease      *register.LeaseBound `json:"lease,omitempty"`
@@ -231,7 +231,7 @@ func (i Info) Repeat() string {
 type KeptData struct {
 	Finding string        `json:"finding"`         // the text of the finding that it is evidence for
 	Path    string        `json:"path"`            // relative to the run's directory
-	At      time.Duration `json:"at_ns,omitempty"` // the time of the finding; 0 if it has none, and in older records
+	At      time.Duration `json:"at_ns,omitempty"` // the time of the finding; 0 if it has none
 }
 
 // BelongsTo reports whether the data is evidence for r.

@@ -38,8 +38,8 @@ func Logs(dir string, info Info, from, to time.Duration) (lines []Line, untimed 
 	return lines, untimed, err
 }
 
-// EachLine calls visit for each line in the streams of a run's nodes. A log that is in no stream, as in the runs of
-// earlier releases, is dated by its own timestamps. untimed lists the nodes with such a log that has none.
+// EachLine calls visit for each line in the streams of a run's nodes. A log that is in no stream is dated by its own
+// timestamps. untimed lists the nodes with such a log that has none.
 func EachLine(dir string, info Info, visit func(Line)) (untimed []string, err error) {
 	root, err := os.OpenRoot(LogsDir(dir))
 	if err != nil {

@@ -1,7 +1,6 @@
 package rundir
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -11,6 +10,7 @@ import (
 	"coup/checker/record"
 	"coup/history"
 	"coup/internal/plaintext"
+	"coup/internal/results/migrate"
 	"coup/nemesis"
 )
 
@@ -51,13 +51,16 @@ func read(dir string, info Info) Record {
 	if len(events) > 0 && events[0].Untimed {
 		r.Corruption = append(r.Corruption, fmt.Errorf("the faults have times, but the events in %s do not", FileHistory))
 	}
+	stored := migrate.OpenRun(dir, info.RecordVersion)
 	r.Faults = readPart[nemesis.Event](&r, FileFaults)
-	r.Observations = readPart[record.Observation](&r, FileObservations)
+	stored.Faults(r.Faults)
+	r.Observations = migrate.Observations(readPart[migrate.Observation](&r, FileObservations))
 	if info.Lines[FileLooks] > 0 || isThere(filepath.Join(dir, FileLooks)) {
 		r.Looks = readPart[record.Look](&r, FileLooks)
 	}
-	if info.RecordVersion > 0 {
+	if stored.HasIncidents() {
 		r.Incidents = readPart[record.Incident](&r, FileIncidents)
+		stored.Incidents(r.Incidents)
 		if info.Ended == nil && !r.UnderWay {
 			r.searchRest()
 		}
@@ -107,6 +110,7 @@ func LoadFaults(dir string) (Info, []nemesis.Event, error) {
 		return Info{}, nil, err
 	}
 	events, _, err := ReadLines[nemesis.Event](filepath.Join(dir, FileFaults))
+	migrate.OpenRun(dir, info.RecordVersion).Faults(events)
 	return info, events, err
 }
 
@@ -124,17 +128,8 @@ func LoadInfo(dir string) (Info, error) {
 	if err != nil {
 		return info, fmt.Errorf("%s is not a run directory: %w", filepath.Dir(path), err)
 	}
-	if err := plaintext.RewordJSON(json.Unmarshal(text, &info)); err != nil {
-		return info, fmt.Errorf("%s: %w", path, err)
-	}
-	if info.Schema != Schema {
-		return info, fmt.Errorf("%s has schema %d; this program reads schema %d", path, info.Schema, Schema)
-	}
-	if info.RecordVersion > RecordVersion {
-		return info, fmt.Errorf("%s has record version %d, but this program reads up to %d: use a newer coup", path,
-			info.RecordVersion, RecordVersion)
-	}
-	return info, nil
+	err = migrate.DecodeRunInfo(path, text, &info)
+	return info, err
 }
 
 // inFile adds the file's path to a *history.FormatError.

@@ -16,11 +16,15 @@ import (
 	"coup/history"
 	"coup/internal/atomicfile"
 	"coup/internal/format"
+	"coup/internal/results/migrate"
 	"coup/nemesis"
 )
 
 // Schema is the version of run.json and verdict.json.
-const Schema = 1
+const Schema = migrate.RunSchema
+
+// RecordVersion is the version of the records that a run or a check writes.
+const RecordVersion = migrate.RunVersion
 
 // The files in a run's directory.
 const (

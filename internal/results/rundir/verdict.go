@@ -1,18 +1,24 @@
 package rundir
 
 import (
-	"encoding/json"
 	"fmt"
 	"path/filepath"
 
 	"coup/checker"
 	"coup/internal/plaintext"
+	"coup/internal/results/migrate"
 )
 
 // Verdict is the content of verdict.json.
 type Verdict struct {
-	Schema int `json:"schema"` // 1
+	Schema        int `json:"schema"` // 1
+	RecordVersion int `json:"record_version,omitempty"`
 	checker.Report
+}
+
+// NewVerdict returns a report with the current versions.
+func NewVerdict(report checker.Report) Verdict {
+	return Verdict{Schema: Schema, RecordVersion: RecordVersion, Report: report}
 }
 
 // LoadVerdict reads the verdict.json of the run in dir.
@@ -22,12 +28,8 @@ func LoadVerdict(dir string) (checker.Report, error) {
 		return checker.Report{}, fmt.Errorf("read the verdict of %s: %w: run `coup check` to create it", dir, err)
 	}
 	var v Verdict
-	if err := plaintext.RewordJSON(json.Unmarshal(text, &v)); err != nil {
-		return checker.Report{}, fmt.Errorf("%s: %w", filepath.Join(dir, FileVerdict), err)
-	}
-	if v.Schema != Schema {
-		return checker.Report{}, fmt.Errorf("%s has schema %d; this program reads schema %d",
-			filepath.Join(dir, FileVerdict), v.Schema, Schema)
+	if err := migrate.DecodeVerdict(filepath.Join(dir, FileVerdict), text, &v); err != nil {
+		return checker.Report{}, err
 	}
 	return v.Report, nil
 }
@@ -42,5 +44,5 @@ func (e *UnwrittenError) Unwrap() error { return e.Err }
 
 // WriteVerdict replaces the verdict.json in dir.
 func WriteVerdict(dir string, report checker.Report) error {
-	return WriteJSON(filepath.Join(dir, FileVerdict), Verdict{Schema, report.Bounded()})
+	return WriteJSON(filepath.Join(dir, FileVerdict), NewVerdict(report.Bounded()))
 }

@@ -105,7 +105,7 @@ def measure(case: str, options: argparse.Namespace) -> list[object]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("cases", nargs="+", choices=CASES)
-    parser.add_argument("--coup", default="bin/coup", help="the program; an earlier release gives a baseline")
+    parser.add_argument("--coup", default="bin/coup", help="the program; another build gives a baseline")
     parser.add_argument("--duration", default="10m")
     parser.add_argument("--faults", default="crash-point", help="crash-point=live gives a baseline, "
                         "crash-point=running omits the first start, and default is the default run")

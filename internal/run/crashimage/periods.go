@@ -19,10 +19,11 @@ var damageRule = excuses.DamageRule{Refused: true,
 // of a fault.
 func Excluded(events []nemesis.Event) (periods []record.Span) {
 	// The verdict reports a malformed record.
-	faults, _ := judge.JoinFaults(slices.DeleteFunc(slices.Clone(events), nemesis.Event.InFirstStart))
+	faults, _ := judge.JoinFaults(slices.DeleteFunc(slices.Clone(events),
+		func(e nemesis.Event) bool { return e.FirstStart }))
 	damages := damageRule.Damages(faults)
 	for _, e := range events {
-		if e.Phase != nemesis.Install || e.Result == nemesis.ResultSkipped || e.InFirstStart() {
+		if e.Phase != nemesis.Install || e.Result == nemesis.ResultSkipped || e.FirstStart {
 			continue
 		}
 		f, period := nemesis.Recorded(e), record.Span{From: e.Start, To: healed(events, e.ID)}

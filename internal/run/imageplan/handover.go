@@ -31,7 +31,7 @@ type Handover struct {
 func (p Plan) LiveRate(events []nemesis.Event, t record.Timeline, w Window) float64 {
 	hits := 0
 	for _, e := range events {
-		if p.sole && w.Intact == 0 && !e.InFirstStart() {
+		if p.sole && w.Intact == 0 && !e.FirstStart {
 			hits += len(e.CrashPoint.Hits())
 		}
 	}

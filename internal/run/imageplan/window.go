@@ -47,7 +47,7 @@ func (w Window) Notes() []string {
 // if its failures must not hide others, it checks the time before their suspects, and controls for inherited damage.
 func (p Plan) Window(e Ending) (w Window, ok bool) {
 	failed := e.Failed || e.Broken || e.Timeline.Final == 0
-	first := slices.IndexFunc(e.Events, func(e nemesis.Event) bool { return !e.InFirstStart() })
+	first := slices.IndexFunc(e.Events, func(e nemesis.Event) bool { return !e.FirstStart })
 	if first < 0 {
 		return w, !failed
 	}
@@ -79,7 +79,7 @@ func (p Plan) mayGoPastFailure(e Ending) bool {
 // mayLeaveNetworkFault reports whether a fault that acts on the network has not been healed.
 func mayLeaveNetworkFault(events []nemesis.Event) bool {
 	return slices.ContainsFunc(events, func(e nemesis.Event) bool {
-		return e.Phase == nemesis.Install && e.Result != nemesis.ResultSkipped && !e.InFirstStart() &&
+		return e.Phase == nemesis.Install && e.Result != nemesis.ResultSkipped && !e.FirstStart &&
 			nemesis.EffectOf(e).Network != faultspec.NetworkIntact &&
 			!slices.ContainsFunc(events, func(h nemesis.Event) bool { return h.ID == e.ID && h.Result == nemesis.ResultHealed })
 	})

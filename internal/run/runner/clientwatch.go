@@ -50,7 +50,7 @@ func (w *clientWatch) diagnoses() [2]string {
 	return [2]string{w.missing.Diagnosis(), w.status.diagnosis()}
 }
 
-func (w *clientWatch) faulted(e nemesis.Event) { w.disturbed = w.disturbed || !e.InFirstStart() }
+func (w *clientWatch) faulted(e nemesis.Event) { w.disturbed = w.disturbed || !e.FirstStart }
 
 func (w *clientWatch) completed(_ workload.Op, done *history.Op) {
 	if !w.disturbed || done.Outcome == history.OK { // a success can still refute a diagnosis

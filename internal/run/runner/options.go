@@ -98,8 +98,7 @@ type Options struct {
 	DataOutOfReach    bool   `json:"data_out_of_reach,omitempty"` // the obstacle is cluster.ErrDataOutOfReach
 	// FileSystem is as in cluster.Options. Planning replaces an empty one with that which the system declares.
 	FileSystem string `json:"file_system,omitempty"`
-	// DiskRules is the value of CurrentDiskRules in the release that made the run. It is 0 if kills lose no data, and in
-	// releases before the first revision.
+	// DiskRules is the value of CurrentDiskRules when the run was made. It is 0 if kills lose no data.
 	DiskRules int `json:"disk_rules,omitempty"`
 	// MaxReign is how long a node may lead before its process exits and is restarted. 0 means no limit.
 	MaxReign time.Duration `json:"max_reign_ns,omitempty"`
@@ -121,7 +120,7 @@ type Options struct {
 
 // CurrentDiskRules counts the revisions of what a power loss may leave on coup's disks. A replay warns if its recording
 // has another.
-const CurrentDiskRules = 1
+const CurrentDiskRules = 2
 
 var reads = []string{workload.Linearizable, workload.Follower, workload.Lease, workload.Mixed}
 

@@ -29,10 +29,9 @@ func TestAFocusEndsSoonAfterHealingOrAtItsLimit(t *testing.T) {
 	}
 }
 
-// Earlier releases recorded no load, so their replays take it from the strategies.
 func TestAReplayRepeatsTheLoad(t *testing.T) {
 	for recorded, want := range map[string][]workload.NoticeKind{
-		"": {workload.BurstBegan}, "lull": {workload.LullBegan}, "steady": nil,
+		"burst": {workload.BurstBegan}, "lull": {workload.LullBegan}, "steady": nil,
 	} {
 		var notices []workload.NoticeKind
 		spec := defaultSpec(t, 3)

@@ -60,9 +60,6 @@ func (r *replay) nextEntry(now time.Duration) (wake time.Duration) {
 
 // enqueueRecorded makes entry the next fault, in the place of the first one of the script.
 func (r *replay) enqueueRecorded(entry nemesis.Planned) {
-	if entry.Brief && entry.Follows == 0 && entry.Load == "" { // earlier releases did not record the load
-		entry.Load = string(builtInLoad(entry.Fault))
-	}
 	r.enqueue(entry, strategy.Hold{Tested: !entry.Brief})
 	r.script = r.script[1:]
 }

@@ -5,8 +5,6 @@ package schedule
 type Share struct {
 	Worker  int `json:"worker"` // from 0
 	Workers int `json:"workers"`
-	// Seed is unused, but the records of earlier releases have it.
-	Seed uint64 `json:"seed,omitempty"`
 	// TestsAll leaves the required faults and the essentials undivided. That is for clusters whose lists of faults
 	// differ, since a fault might otherwise fall to none of them.
 	TestsAll bool `json:"tests_all,omitempty"`

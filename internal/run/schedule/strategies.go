@@ -221,13 +221,3 @@ func hitNewLeader(d dice) []move {
 	return []move{{Fault: strategy.Pick(d, "kill-leader", "isolate-leader"), After: strategy.WhenHealed,
 		Hold: hold{Writes: 1}}}
 }
-
-// builtInLoad returns the load with which a built-in strategy starts an episode with a fault.
-func builtInLoad(fault string) strategy.Load {
-	for _, s := range builtIn {
-		if i := slices.IndexFunc(s.First, func(m move) bool { return m.Fault == fault }); i >= 0 {
-			return s.First[i].Load
-		}
-	}
-	return strategy.Steady
-}

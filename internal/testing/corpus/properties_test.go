@@ -87,7 +87,7 @@ func addFault(r *rundir.Record, op *history.Op, outcome nemesis.Outcome) {
 func calmOperations(r rundir.Record) (calm []*history.Op) {
 	end, stalls := r.Info.Timeline.Quiet, record.Evidence{Stalls: r.Info.Stalls}
 	for _, e := range r.Faults {
-		if !e.InFirstStart() {
+		if !e.FirstStart {
 			end = min(end, e.Start)
 		}
 	}

@@ -45,6 +45,9 @@ var exceptions = []string{
 	"systems/file imports internal/judge/failure",
 }
 
+// migrations is the package that converts stored data to its current form.
+const migrations = "internal/results/migrate"
+
 // Catches an import of a higher layer, and a directory that is in none.
 func TestImportsFollowTheLayers(t *testing.T) {
 	layerOf := func(path string) int {
@@ -67,6 +70,10 @@ func TestImportsFollowTheLayers(t *testing.T) {
 				assert.True(t, layerOf(from) == 0 || within(from, "systems/raftnode") || from == "systems/builtin",
 					"%s imports %s", from, to)
 			}
+			// The readers of stored files import the migrations, which therefore import none of them.
+			if from == migrations {
+				assert.Greater(t, layerOf(to), layerOf(from), "%s imports %s", from, to)
+			}
 			// A run stores its record, but renders no pages.
 			if within(from, "internal/run") && within(to, "internal/results") {
 				assert.Equal(t, "internal/results/rundir", to, "%s imports it", from)
@@ -87,7 +94,8 @@ func TestSharedPackagesNeedNeitherRaftnodeNorPages(t *testing.T) {
 	}
 	require.NotEmpty(t, dependencies["internal/results/rundir"])
 	for _, to := range dependencies["internal/results/rundir"] {
-		assert.False(t, within(to, "internal/results"), "the runner and the judge depend on %s, through rundir", to)
+		assert.False(t, within(to, "internal/results") && to != migrations,
+			"the runner and the judge depend on %s, through rundir", to)
 	}
 }
 

@@ -1,11 +1,13 @@
-package failure
+package migrate
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"coup/checker"
 	"coup/checker/record"
@@ -14,12 +16,34 @@ import (
 // This file derives anomalies from coup's sentences. Releases up to 14945703 stored nothing else, so it is frozen:
 // its patterns describe those releases, and do not follow changes of wording.
 
-// AnomalyOf returns the facts behind a violation or an outage, also if an earlier release recorded it. nodes lists the
-// names of all nodes.
-func AnomalyOf(r record.Reason, nodes []string) record.Anomaly {
-	if r.Anomaly != nil && r.Anomaly.Kind != "" {
-		return *r.Anomaly
+// Reasons adds the facts to the violations and outages that have only a sentence, in place. nodes lists the names of
+// all nodes.
+func Reasons(reasons []record.Reason, nodes []string) {
+	for i, r := range reasons {
+		for j, one := range r.Omitted {
+			r.Omitted[j].Checker = cmp.Or(one.Checker, r.Checker)
+		}
+		Reasons(r.Omitted, nodes)
+		if isOnlySentence(r) {
+			reasons[i].Anomaly = new(readAnomaly(r, nodes))
+		}
 	}
+}
+
+func isOnlySentence(r record.Reason) bool {
+	return (r.Verdict == record.Violation || r.Verdict == record.Unavailable) && (r.Anomaly == nil || r.Anomaly.Kind == "")
+}
+
+// lacksAnomaly reports whether [Reasons] would change a reason.
+func lacksAnomaly(r record.Reason) bool {
+	return isOnlySentence(r) || slices.ContainsFunc(r.Omitted, lacksAnomaly)
+}
+
+func notWordChars(r rune) bool {
+	return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '-' && r != '_'
+}
+
+func readAnomaly(r record.Reason, nodes []string) record.Anomaly {
 	a := record.Anomaly{Kind: record.AnomalyOther, Rule: r.Rule, Count: r.More, Message: r.Text}
 	for _, word := range strings.FieldsFunc(r.Text, notWordChars) {
 		if slices.Contains(nodes, word) && !slices.Contains(a.Nodes, word) {
@@ -61,38 +85,31 @@ func AnomalyOf(r record.Reason, nodes []string) record.Anomaly {
 	return *a.Reason(r.Verdict, "%s", r.Text).Anomaly
 }
 
-// KindOf returns the kind of a failure. For one that an earlier release recorded, it tells only the crashes apart.
-func KindOf(f checker.Failure) record.AnomalyKind {
-	switch {
-	case f.Kind != "":
-		return f.Kind
-	case !strings.HasPrefix(f.Signature, "crash"):
-		return record.AnomalyOther
-	case strings.Contains(f.Title, "cannot restart"):
-		return record.AnomalyCannotRestart
-	}
-	return record.AnomalyExit
-}
+var (
+	raftRule           = regexp.MustCompile(`^[IL]\d+$`)
+	isolationAnomalies = []string{"G0", "G1b", "G1c", "lost-update", "G-single", "phantom",
+		"G-nonadjacent", "G2-item", "G2"}
+)
 
-// A pattern recognizes a kind by its sentences.
-type pattern struct {
+// A kindPattern recognizes a kind by its sentences.
+type kindPattern struct {
 	kind record.AnomalyKind
 	text *regexp.Regexp
 }
 
-func sentence(kind record.AnomalyKind, text string) pattern {
-	return pattern{kind, regexp.MustCompile(text)}
+func sentence(kind record.AnomalyKind, text string) kindPattern {
+	return kindPattern{kind, regexp.MustCompile(text)}
 }
 
 // readKind applies the first pattern that matches.
-func readKind(a *record.Anomaly, text string, patterns []pattern) {
+func readKind(a *record.Anomaly, text string, patterns []kindPattern) {
 	text = stringValue.ReplaceAllString(text, `""`) // the system under test chooses what it returns
-	if i := slices.IndexFunc(patterns, func(p pattern) bool { return p.text.MatchString(text) }); i >= 0 {
+	if i := slices.IndexFunc(patterns, func(p kindPattern) bool { return p.text.MatchString(text) }); i >= 0 {
 		a.Kind = patterns[i].kind
 	}
 }
 
-var historySentences = []pattern{
+var historySentences = []kindPattern{
 	sentence(record.AnomalyMore, `^Further keys that|is not linearizable either`),
 	sentence(record.AnomalyLostElements, `acknowledged elements are missing`),
 	sentence(record.AnomalyFailedWrite, `^(G1a|dirty-update)\b| had failed`),
@@ -122,7 +139,7 @@ var historySentences = []pattern{
 	sentence(record.AnomalyNotLinearizable, `no ordering of the earlier operations`),
 }
 
-var outageSentences = []pattern{
+var outageSentences = []kindPattern{
 	sentence(record.AnomalyNoCluster, `^No leader within|^Not all nodes served`),
 	sentence(record.AnomalyNoProgress, `^Without a fault, only`),
 	sentence(record.AnomalyOutage, `^No operation succeeded|none of \d+ operations succeeded|^No node was the leader`),

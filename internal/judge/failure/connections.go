@@ -28,7 +28,7 @@ func (f *fault) connectionCause() string {
 
 // connectionAction describes a fault that has caught connections, without the final period.
 func (f *fault) connectionAction() string {
-	name, when := f.source.Name, format.Time(f.begun)
+	name, when := f.source.Label(), format.Time(f.begun)
 	if f.cause == lateMessage {
 		arrived := f.links(func(c cluster.Catch) bool { return c.Late > 0 })
 		after := ""

@@ -38,7 +38,7 @@ func TestDamageIsFollowedBackToItsFault(t *testing.T) {
 	reasons := append(judge("", ops), record.Anomaly{Kind: record.AnomalyOperationOutage, Since: seconds(31)}.
 		Reason(record.Unavailable, "No write succeeded."))
 	group := func(logs Logs, known ...checker.KnownFailure) []checker.Failure {
-		return Group(reasons, Run{Members: members, Ops: ops, Events: faults, Logs: logs, Known: known})
+		return groupSentences(reasons, Run{Members: members, Ops: ops, Events: faults, Logs: logs, Known: known})
 	}
 	damaged := logOf("", warning, warning, warning)
 	found := group(damaged)
@@ -77,7 +77,7 @@ func TestALineOfEveryRestartIsNoSignOfDamage(t *testing.T) {
 		for id, size := range []int{0, 9, 9, 10 + len(ofOtherNode)} {
 			logs.Sizes[id][other] = int64(size)
 		}
-		return Group(judge("", ops), Run{Members: members, Ops: ops, Events: faults, Logs: logs})[0].Suspects[0].ID
+		return groupSentences(judge("", ops), Run{Members: members, Ops: ops, Events: faults, Logs: logs})[0].Suspects[0].ID
 	}
 	require.Equal(t, 1, suspect("starting"))
 	require.Equal(t, 3, suspect(line))
@@ -88,7 +88,7 @@ func TestALineWithoutATimeIsDatedByItsPosition(t *testing.T) {
 	logged := record.Anomaly{Kind: record.AnomalyCorruptState, Nodes: []string{"n1"}, Crash: &record.Crash{Line: line}}
 	run := Run{Members: members, Logs: logOf("", line, ""),
 		Events: events(injected(1, "kill-node", 2, 3, "n1"), injected(2, "jump-clock", 8, 9, "n1"))}
-	f := Group([]record.Reason{logged.Reason(record.Violation, "")}, run)[0]
+	f := groupSentences([]record.Reason{logged.Reason(record.Violation, "")}, run)[0]
 	require.Equal(t, []string{PowerLoss, wrongClock}, []string{f.Cause, f.FormerCause})
 }
 
@@ -106,7 +106,7 @@ func TestAnIncompleteFileSinglesOutItsHit(t *testing.T) {
 				files["nodes/"+dir+"/"+name] = &fstest.MapFile{Data: []byte(content)}
 			}
 		}
-		return Group([]record.Reason{exit.Reason(record.Violation, "")}, Run{Members: members, Events: faults,
+		return groupSentences([]record.Reason{exit.Reason(record.Violation, "")}, Run{Members: members, Events: faults,
 			Logs: Logs{Dir: files}, Data: func(record.Reason) []string { return []string{"nodes/n1/kept"} }})[0]
 	}
 	for content, state := range map[string]string{"": "was empty", "\x00\x00": "began with zeros", "ab": "had 2 bytes"} {

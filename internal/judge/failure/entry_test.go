@@ -26,7 +26,7 @@ func offered(t *testing.T, failures []checker.Failure) []checker.KnownFailure {
 
 func TestAnOldEntryWithoutAPlaceCoversNoCrashWithOne(t *testing.T) {
 	const signal = "[signal SIGSEGV: segmentation violation code=0x1 addr=0x0 pc=0x4a]"
-	found := Group([]record.Reason{exited("n1", signal, 3,
+	found := groupSentences([]record.Reason{exited("n1", signal, 3,
 		"panic: runtime error: invalid memory address or nil pointer dereference", signal, "", "goroutine 7 [running]:",
 		"main.load(0x0)", "\t/src/a.go:12 +0x1d")}, Run{Members: members})
 	old := checker.KnownFailure{Signature: found[0].FormerSignature, Causes: []string{NoFault}, Link: "x"}
@@ -40,7 +40,7 @@ func TestAnOldEntryWithoutAPlaceCoversNoCrashWithOne(t *testing.T) {
 func TestAModelsSignatureNamesTheWorkloadAndTheOperation(t *testing.T) {
 	rejected := func(operation string) []checker.Failure {
 		a := record.Anomaly{Kind: record.AnomalyModel, Workload: "fifo2", Operation: operation, At: 1}
-		return Group([]record.Reason{a.Reason(record.Violation, "")}, Run{})
+		return groupSentences([]record.Reason{a.Reason(record.Violation, "")}, Run{})
 	}
 	entry := offered(t, rejected("pop"))[0]
 	require.Equal(t, "model: fifo2 rejects pop", entry.Signature)
@@ -117,7 +117,7 @@ func TestAnAliasKeepsMatchingWithAWarning(t *testing.T) {
 		return exited(node, line, 3, line)
 	}
 	old := []checker.KnownFailure{{Signature: "crash: assertion failed: s.ok()", Strict: true, Link: "old"}}
-	found := Group([]record.Reason{failed("n1", "wal.cc"), failed("n2", "snap.cc")}, Run{Members: members, Known: old})
+	found := groupSentences([]record.Reason{failed("n1", "wal.cc"), failed("n2", "snap.cc")}, Run{Members: members, Known: old})
 	require.Equal(t, []string{"old", "old"}, []string{found[0].Known, found[1].Known})
 	require.Contains(t, strings.Join(LooseMatches(found, old), ""), "covers 2 signatures")
 	require.True(t, HasSignature(found[0], old[0].Signature))
@@ -139,7 +139,7 @@ func TestTheLogOfAnEntryMustMatchEachMessage(t *testing.T) {
 			for i := range reasons {
 				reasons[i].Checker = checker.NameResponses
 			}
-			found := Group(reasons, Run{Known: known})
+			found := groupSentences(reasons, Run{Known: known})
 			require.Len(t, found, want)
 			require.Equal(t, "x", found[0].Known)
 			require.Equal(t, last == "old", found[want-1].Known != "")
@@ -150,7 +150,7 @@ func TestTheLogOfAnEntryMustMatchEachMessage(t *testing.T) {
 func TestAPrintedEntryKeepsTheErrorNumber(t *testing.T) {
 	failed := func(number string) []checker.Failure {
 		line := "fatal: cannot apply the entry: errno " + number
-		return Group([]record.Reason{exited("n1", line, 3, line)}, Run{Members: members})
+		return groupSentences([]record.Reason{exited("n1", line, 3, line)}, Run{Members: members})
 	}
 	entry := offered(t, failed("2"))[0]
 	require.True(t, Matches(entry, failed("2")[0]))

@@ -138,7 +138,7 @@ func TestHistoryAnomaliesAndTheirSuspects(t *testing.T) {
 }
 
 func TestAFaultOfTheVotersIsASuspectForTwoLeaders(t *testing.T) {
-	found := Group([]record.Reason{{Verdict: record.Violation, Checker: checker.NameLeaders, At: seconds(16),
+	found := groupSentences([]record.Reason{{Verdict: record.Violation, Checker: checker.NameLeaders, At: seconds(16),
 		Text: "Term 5 had two leaders: n3 at 14.000 s, and n1 at 16.000 s."}}, Run{Members: members,
 		Events: events(injected(1, "kill-leader", 7, 8, "n1"), injected(2, "kill-voters", 12, 13, "n2"))})
 	require.Equal(t, 2, found[0].Suspects[0].ID)
@@ -178,7 +178,7 @@ func exited(node, summary string, at float64, log ...string) record.Reason {
 func TestAnEarlierWordingHasTheSameSignature(t *testing.T) {
 	r := exited("n1", "panic: boom", 1)
 	r.Text = strings.Replace(r.Text, "It cannot", "It had served requests, but cannot", 1)
-	require.Equal(t, []string{"crash: panic: boom"}, signatures(Group([]record.Reason{r}, Run{Members: members})))
+	require.Equal(t, []string{"crash: panic: boom"}, signatures(groupSentences([]record.Reason{r}, Run{Members: members})))
 }
 
 func TestFormerCrashSignatures(t *testing.T) {
@@ -197,7 +197,7 @@ func TestFormerCrashSignatures(t *testing.T) {
 			`2026-12-30 09:00:00.9 UTC [9] FATAL: key k112 has the value ""`},
 	} {
 		for i, line := range occurrences {
-			found := Group([]record.Reason{exited(members[i], "last log line: "+line, 3, line)}, Run{Members: members})
+			found := groupSentences([]record.Reason{exited(members[i], "last log line: "+line, 3, line)}, Run{Members: members})
 			require.Equal(t, []string{want}, formerSignatures(found))
 			require.True(t, strings.HasPrefix(found[0].Title, members[i]+" cannot restart: "), found[0].Title)
 		}
@@ -212,7 +212,7 @@ func TestAWrappedExceptionIsIdentifiedByItsCause(t *testing.T) {
 			"\tat java.base/java.io.Stream.readInt(Stream.java:2)", "\tat org.example.Header.read(Header.java:3)",
 			"[main] exiting", "Caused by: an unrelated one")
 	}
-	found := Group([]record.Reason{because("n1", "java.io.IOException: No snapshot found."),
+	found := groupSentences([]record.Reason{because("n1", "java.io.IOException: No snapshot found."),
 		because("n2", "java.io.EOFException")}, Run{Members: members})
 	require.Equal(t, []string{"crash: java.io.IOException: No snapshot found",
 		"crash: java.io.EOFException in org.example.Header.read"}, formerSignatures(found))
@@ -222,7 +222,7 @@ func TestAFaultAfterALoggedCrashIsNoSuspect(t *testing.T) {
 	logged := record.Reason{Verdict: record.Violation, Checker: checker.NameProcesses,
 		Text: "n1 detected that its state was corrupt and kept running: 12 corrupted file"}
 	logs := Logs{Time: func(line string) (time.Duration, bool) { return seconds(12), strings.HasPrefix(line, "12 ") }}
-	found := Group([]record.Reason{logged}, Run{Members: members, Logs: logs,
+	found := groupSentences([]record.Reason{logged}, Run{Members: members, Logs: logs,
 		Events: events(injected(1, "kill-node", 10, 11, "n1"), injected(2, "kill-node", 20, 21, "n1"))})
 	require.Len(t, found[0].Suspects, 1)
 	require.Equal(t, 1, found[0].Suspects[0].ID)
@@ -232,7 +232,7 @@ func TestAKnownStaleReadDoesNotCoverALostUpdate(t *testing.T) {
 	anomaly := func(rule string) record.Reason {
 		return record.Reason{Verdict: record.Violation, Checker: checker.NameObjects, Rule: rule, Text: rule + ": a cycle."}
 	}
-	found := Group([]record.Reason{anomaly("G-single-realtime"), anomaly("lost-update"), anomaly("G2")},
+	found := groupSentences([]record.Reason{anomaly("G-single-realtime"), anomaly("lost-update"), anomaly("G2")},
 		Run{Known: []checker.KnownFailure{{Signature: staleValue, Link: "x"}}})
 	require.Equal(t, map[string]string{staleValue: "x", "objects: lost-update": ""}, labels(found))
 }
@@ -243,7 +243,7 @@ func TestAGenericPanicIsIdentifiedByItsFunction(t *testing.T) {
 		return exited(node, panicked, 3, panicked, "", "goroutine 7 [running]:", "runtime.goPanicIndex(0x3)", "\t/go/panic.go:1",
 			"example.org/store/"+function+"(0xc000, {0x1, 0x2})", "\t/src/a.go:12 +0x1d")
 	}
-	found := Group([]record.Reason{in("n1", "wal.(*Log).replay"), in("n2", "snap.Load"), in("n3", "snap.Load")},
+	found := groupSentences([]record.Reason{in("n1", "wal.(*Log).replay"), in("n2", "snap.Load"), in("n3", "snap.Load")},
 		Run{Members: members})
 	require.Equal(t, []string{"crash: panic: runtime error: index out of range [*] with length * in wal.(*Log).replay",
 		"crash: panic: runtime error: index out of range [*] with length * in snap.Load"}, formerSignatures(found))
@@ -254,7 +254,7 @@ func TestAnOutageBelongsOnlyToAnEarlierCrashOfItsNode(t *testing.T) {
 	outage := func(text string, at float64) record.Reason {
 		return record.Reason{Verdict: record.Unavailable, Checker: checker.NameAvailability, Text: text, At: seconds(at)}
 	}
-	found := Group([]record.Reason{exited("n2", "panic: boom", 22),
+	found := groupSentences([]record.Reason{exited("n2", "panic: boom", 22),
 		outage("n2 stopped serving after 21.000 s, although no fault was active.", 0),
 		outage("No operation succeeded from 20.500 s to 31.000 s although a quorum was healthy.", 31),
 		outage("No operation succeeded from 2.000 s to 13.000 s although a quorum was healthy.", 13),
@@ -272,7 +272,7 @@ func TestAnOutageThatEndedDoesNotExplainTheEndOfTheRun(t *testing.T) {
 		{Verdict: record.Unavailable, Checker: "run", Text: "The cluster did not settle within 35s of healing: n1 is behind."},
 	}
 	lastSuccessAt := func(at float64) []string {
-		return signatures(Group(reasons, Run{Members: members, Ops: []history.Op{op(history.Read, "k", nil, "n2", at)}}))
+		return signatures(groupSentences(reasons, Run{Members: members, Ops: []history.Op{op(history.Read, "k", nil, "n2", at)}}))
 	}
 	require.Equal(t, []string{"outage"}, lastSuccessAt(19))
 	require.Equal(t, []string{"outage", "node does not recover"}, lastSuccessAt(200))
@@ -291,7 +291,7 @@ func TestASuspectSaysWhatWasLostAndWhatWasLogged(t *testing.T) {
 		"nodes/n1/node.log": {Data: []byte(healthy + "warning: listening on port 2 without TLS\nwarning: peer 3 is slow\n" +
 			"starting afresh, since /data/meta/id is empty\n")},
 		"nodes/n2/node.log": {Data: []byte("warning: peer 1 is slow\n")}}}
-	found := Group([]record.Reason{exited("n1", "panic: boom", 12)}, Run{Members: members, Events: faults, Logs: logs})
+	found := groupSentences([]record.Reason{exited("n1", "panic: boom", 12)}, Run{Members: members, Events: faults, Logs: logs})
 	first := found[0].Suspects[0]
 	require.Equal(t, 2, first.ID)
 	require.Contains(t, first.Text, "n1 lost power just after `create meta/id`")
@@ -302,8 +302,8 @@ func TestASuspectSaysWhatWasLostAndWhatWasLogged(t *testing.T) {
 
 func TestAnEntryDoesNotHideAnotherCause(t *testing.T) {
 	crash := []record.Reason{exited("n1", "panic: tocommit(9) is out of range", 12)}
-	plain := Group(crash, Run{Members: members, Events: injected(2, "kill-node", 10, 11, "n1")})
-	torn := Group(crash, Run{Members: members,
+	plain := groupSentences(crash, Run{Members: members, Events: injected(2, "kill-node", 10, 11, "n1")})
+	torn := groupSentences(crash, Run{Members: members,
 		Events: events(injected(1, "torn-write", 8, 9, "n1"), injected(2, "kill-node", 10, 11, "n1"))})
 	require.Equal(t, plain[0].Signature, torn[0].Signature)
 	require.Equal(t, "torn-write, then power loss", torn[0].Cause)
@@ -334,9 +334,9 @@ func TestAKnownFirstStartDoesNotCoverAnother(t *testing.T) {
 				"recover: n1 exits each time it is started (n1: exit status 1; last log line: bad data). To repeat", point)})
 	}
 	run := Run{Members: members, Events: faults}
-	require.Equal(t, []string{"crash: bad data"}, signatures(Group(reasons, run)))
+	require.Equal(t, []string{"crash: bad data"}, signatures(groupSentences(reasons, run)))
 	run.Known = []checker.KnownFailure{{Signature: "crash: bad data", Causes: []string{"crash point create a"}, Link: "x"}}
-	found := Group(reasons, run)
+	found := groupSentences(reasons, run)
 	require.Len(t, found, 2)
 	require.Equal(t, []string{"x", ""}, []string{found[0].Known, found[1].Known})
 }
@@ -360,17 +360,17 @@ func TestAnEntryDoesNotHideAnotherCauseInTheSameRun(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			reasons := []record.Reason{symptom("n1", 11), symptom("n2", 31), symptom("n3", 51)}
 			run := Run{Members: members, Events: faults}
-			found := Group(reasons, run)
+			found := groupSentences(reasons, run)
 			require.Len(t, found, 1)
 			run.Known = []checker.KnownFailure{{Signature: found[0].Signature, Causes: []string{PowerLoss}, Link: "x"}}
-			found = Group(reasons, run)
+			found = groupSentences(reasons, run)
 			require.Len(t, found, 2)
 			require.Equal(t, []string{"x", ""}, []string{found[0].Known, found[1].Known})
 			require.Equal(t, []int{0, 1}, found[0].Reasons, "another power loss belongs to the known failure")
 			require.Equal(t, Partition, found[1].Cause)
 
 			run.Known[0].Causes = append(run.Known[0].Causes, Partition)
-			require.Len(t, Group(reasons, run), 1)
+			require.Len(t, groupSentences(reasons, run), 1)
 		})
 	}
 }

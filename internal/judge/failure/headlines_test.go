@@ -15,7 +15,7 @@ func TestAnInvariantIsHeadedByASentence(t *testing.T) {
 		"I16: n2 served a read of k1 before a quorum had confirmed it, and without a lease.": "A leader served a read without confirming its quorum (I16)",
 		"I16: n2 granted n3 a vote in term 4.":                                               "A node broke a rule that keeps reads from being stale (I16)",
 	} {
-		f := Group([]record.Reason{{Verdict: record.Violation, Checker: checker.NameActions, Text: text,
+		f := groupSentences([]record.Reason{{Verdict: record.Violation, Checker: checker.NameActions, Text: text,
 			Anomaly: &record.Anomaly{Kind: record.AnomalyInvariant, Rule: "I16"}}}, Run{})[0]
 		require.Equal(t, []string{title, "action logs: I16"}, []string{f.Title, f.Signature})
 	}

@@ -48,7 +48,7 @@ func (f *fault) withMaintenance(action string) string {
 	}
 	switch s := fault.Scenario(); {
 	case f.onlyMaintains():
-		return fmt.Sprintf("%s from %s to %s (%s)", ran, format.Time(f.begun), format.Time(last.End), f.source.Name)
+		return fmt.Sprintf("%s from %s to %s (%s)", ran, format.Time(f.begun), format.Time(last.End), f.source.Label())
 	case s == nemesis.DuringCatchUp:
 		return action + ". Around its restart, " + ran
 	case s == nemesis.DuringRejoin:

@@ -75,8 +75,8 @@ func TestAKnownFailureDoesNotCoverAnomaliesThatWereNotDescribed(t *testing.T) {
 	reasons := []record.Reason{
 		{Verdict: record.Violation, Checker: checker.NameObjects, Text: "A write had failed, but took effect."},
 		{Verdict: record.Violation, Checker: checker.NameObjects, Text: "And 5 more of the same kind.", More: 5}}
-	require.Equal(t, []string{failedOp}, signatures(Group(reasons, Run{})))
-	found := Group(reasons, Run{Known: []checker.KnownFailure{{Signature: failedOp, Link: "x"}}})
+	require.Equal(t, []string{failedOp}, signatures(groupSentences(reasons, Run{})))
+	found := groupSentences(reasons, Run{Known: []checker.KnownFailure{{Signature: failedOp, Link: "x"}}})
 	require.Equal(t, map[string]string{failedOp: "x", "objects: unclassified anomalies": ""}, labels(found))
 	require.Equal(t, 5, found[1].Symptoms)
 }

@@ -17,8 +17,8 @@ func loggedAt(second time.Duration, line string) record.Reason {
 
 func TestALaterSymptomDoesNotHideAnOutage(t *testing.T) {
 	stopped := record.Anomaly{Kind: record.AnomalyOutage, Since: 10 * time.Second}.Reason(record.Unavailable, "down")
-	require.Len(t, Group([]record.Reason{loggedAt(11, "the index has a gap"), stopped}, Run{}), 1)
-	failures := Group([]record.Reason{loggedAt(40, "the index has a gap"), stopped}, Run{})
+	require.Len(t, groupSentences([]record.Reason{loggedAt(11, "the index has a gap"), stopped}, Run{}), 1)
+	failures := groupSentences([]record.Reason{loggedAt(40, "the index has a gap"), stopped}, Run{})
 	require.Len(t, failures, 2)
 	require.Equal(t, record.Unavailable, failures[0].Verdict)
 	require.Equal(t, record.Violation, BySeverity(failures)[0].Verdict)
@@ -27,7 +27,7 @@ func TestALaterSymptomDoesNotHideAnOutage(t *testing.T) {
 func TestLinesThatQuoteACrashAreOneFailure(t *testing.T) {
 	const quote = "the supervisor saw a worker stop with 'the index has a gap', and will replace it"
 	first := loggedAt(10, "the index has a gap")
-	require.Len(t, Group([]record.Reason{first, loggedAt(11, quote)}, Run{}), 1)
-	require.Len(t, Group([]record.Reason{first, loggedAt(30, quote)}, Run{}), 2)
-	require.Len(t, Group([]record.Reason{first, loggedAt(11, "the checksum of a page is wrong")}, Run{}), 2)
+	require.Len(t, groupSentences([]record.Reason{first, loggedAt(11, quote)}, Run{}), 1)
+	require.Len(t, groupSentences([]record.Reason{first, loggedAt(30, quote)}, Run{}), 2)
+	require.Len(t, groupSentences([]record.Reason{first, loggedAt(11, "the checksum of a page is wrong")}, Run{}), 2)
 }

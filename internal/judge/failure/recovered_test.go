@@ -17,11 +17,11 @@ func TestAKnownMessageHidesNoOtherOutage(t *testing.T) {
 			Crash: &record.Crash{Line: "panic: the cache is out of date"}}.Reason(record.Violation, "n1 logged it.")
 		outage := record.Anomaly{Kind: record.AnomalyOutage, Since: 9 * time.Second}.Reason(record.Unavailable, "It hung.")
 		run := Run{Members: []string{"n1"}}
-		run.Known = []checker.KnownFailure{{Signature: Group([]record.Reason{message}, run)[0].Signature, Link: "issue"}}
+		run.Known = []checker.KnownFailure{{Signature: groupSentences([]record.Reason{message}, run)[0].Signature, Link: "issue"}}
 		if served {
 			run.Ops = []history.Op{{Node: "n1", Outcome: history.OK, Invoke: 5 * time.Second, Return: 6 * time.Second}}
 		}
-		failures := Group([]record.Reason{message, outage}, run)
+		failures := groupSentences([]record.Reason{message, outage}, run)
 		require.NotEmpty(t, failures[0].Known)
 		return failures[len(failures)-1].Known == ""
 	}

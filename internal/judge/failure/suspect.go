@@ -237,7 +237,7 @@ func (f *fault) describe(s *symptom) checker.Suspect {
 func (f *fault) action(s *symptom) string {
 	if f.source.Opaque {
 		return fmt.Sprintf("Several faults began at %s, whose details were not recorded (%s)", format.Time(f.begun),
-			f.source.Name)
+			f.source.Label())
 	}
 	if len(f.catches) > 0 {
 		return f.connectionAction()
@@ -261,13 +261,13 @@ func (f *fault) action(s *symptom) string {
 		if more := len(f.hits) - len(hits); more > 0 {
 			when += ", besides " + format.Of(more, "other hit")
 		}
-		return fmt.Sprintf("%s (%s, %s)", text, f.source.Name, when)
+		return fmt.Sprintf("%s (%s, %s)", text, f.source.Label(), when)
 	}
 	was := map[bool]string{false: "was", true: "were"}[len(f.Targets) != 1]
 	who, did := f.names(f.Targets), was+" hit by a fault"
 	switch {
 	case f.Damage != nil:
-		return fmt.Sprintf("The files of %s were damaged %s (%s): %s", who, when, f.source.Name, f.Damage.What)
+		return fmt.Sprintf("The files of %s were damaged %s (%s): %s", who, when, f.source.Label(), f.Damage.What)
 	case len(f.TriggerKills) > 0:
 		who, did = f.names(f.TriggerKills), "lost power in a search for crash points"
 	case f.tears() && len(f.RestartedFirst) > 0:
@@ -308,7 +308,7 @@ func (f *fault) action(s *symptom) string {
 	case f.class == nemesis.ClassMembership:
 		who, did = "The membership", "was changed"
 	}
-	return fmt.Sprintf("%s %s %s (%s)", who, did, when, f.source.Name)
+	return fmt.Sprintf("%s %s %s (%s)", who, did, when, f.source.Label())
 }
 
 // killsAfterWaiting reports whether the fault may have killed its nodes well after it began, as one does that first

@@ -20,14 +20,14 @@ func TestASuspectNamesEmptiedFilesFirst(t *testing.T) {
 	for _, name := range []string{"a", "b", "c", "snapshot"} {
 		lost.AddFile(cluster.LostFile{Path: name, Outcome: cluster.FileEmptied})
 	}
-	found := Group([]record.Reason{exited("n1", "fatal: bad JSON", 3)}, Run{Members: members, Events: kill})
+	found := groupSentences([]record.Reason{exited("n1", "fatal: bad JSON", 3)}, Run{Members: members, Events: kill})
 	require.Regexp(t, "on n1, (`\\w+` is now empty, ){4}and 13 more changes", found[0].Suspects[0].Text)
 }
 
 func TestAKillThatOnlyTriggersACrashPointIsASuspect(t *testing.T) {
 	search := injected(2, "crash-points", 16, 18, "n2")
 	search[0].TriggerKills, search[0].Untested = []string{"n1"}, "no crash point was reached"
-	found := Group([]record.Reason{exited("n1", "fatal: bad JSON", 18.5)},
+	found := groupSentences([]record.Reason{exited("n1", "fatal: bad JSON", 18.5)},
 		Run{Members: members, Events: events(injected(1, "kill-all", 10, 11, "n1"), search)})
 	require.Equal(t, 2, found[0].Suspects[0].ID)
 	require.Equal(t, PowerLoss, found[0].Cause)
@@ -41,7 +41,7 @@ func TestTheSuspectOfAMembershipHangEndsWhereTheHangBegan(t *testing.T) {
 		{Op: membership.Remove, Member: "n2", Invoke: seconds(10), Return: seconds(11), Result: membership.Unknown},
 		{Op: membership.Remove, Member: "n3", Invoke: seconds(50), Return: seconds(51), Result: membership.Unknown}}}
 	hang := record.Anomaly{Kind: record.AnomalyUnfinishedChange, Since: seconds(10)}
-	failures := Group([]record.Reason{hang.Reason(record.Unavailable, "No change finished.")}, Run{Events: changes})
+	failures := groupSentences([]record.Reason{hang.Reason(record.Unavailable, "No change finished.")}, Run{Events: changes})
 	text := failures[0].Suspects[0].Text
 	require.Contains(t, text, "from 1.0s until changes began to hang at 10.0s")
 	require.Contains(t, text, "add n4")

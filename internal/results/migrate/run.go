@@ -56,7 +56,9 @@ func readRunNames(dir string) runNames {
 	_ = json.Unmarshal(text, &info)
 	names := runNames{nodes: info.Check.Members}
 	for key := range info.Check.Definitions {
-		names.custom = append(names.custom, key[strings.LastIndex(key, ".")+1:])
+		if name, isFault := strings.CutPrefix(key, "fault."); isFault {
+			names.custom = append(names.custom, name)
+		}
 	}
 	directories, _ := os.ReadDir(filepath.Join(dir, "nodes"))
 	for _, d := range directories {

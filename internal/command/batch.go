@@ -18,6 +18,7 @@ import (
 	"coup/internal/command/launch"
 	"coup/internal/command/terminal"
 	"coup/internal/format"
+	"coup/internal/format/columns"
 	"coup/internal/results/report"
 	"coup/internal/run/runner"
 )
@@ -148,7 +149,7 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 			t.Paint(terminal.VerdictColor(string(r.Verdict)), fmt.Sprintf("%-12s", r.Verdict)), r.Name)
 	}
 	b.OnReplay = func(r batch.Replay) {
-		t.Printf("  %8s  %-12s  %s\n", "replay", r.Outcome, format.Shorten(format.Readable(r.Title), 100))
+		t.Printf("  %8s  %-12s  %s\n", "replay", r.Outcome, columns.Shorten(format.Readable(r.Title), 100))
 		if r.Problem != "" {
 			t.Printf("%26s%s\n", "", t.Hanging(format.Readable(r.Problem), 26))
 		}

@@ -19,6 +19,7 @@ import (
 	"coup/internal/command/historyfile"
 	"coup/internal/command/terminal"
 	"coup/internal/format"
+	"coup/internal/format/columns"
 	"coup/internal/judge/outcome"
 	"coup/internal/results/failurerecord"
 	"coup/internal/results/rundir"
@@ -42,7 +43,7 @@ func (a *app) checkDirectory(cmd *cobra.Command, dir string, options checker.Opt
 		}
 		why := ""
 		if len(report.Reasons) > 0 {
-			why = format.Shorten(report.Reasons[0].Text, 80)
+			why = columns.Shorten(report.Reasons[0].Text, 80)
 		}
 		name, err := filepath.Rel(dir, path)
 		if err != nil {

@@ -11,7 +11,7 @@ import (
 	"coup/checker/record"
 	"coup/internal/command/cli"
 	"coup/internal/command/terminal"
-	"coup/internal/format"
+	"coup/internal/format/columns"
 	"coup/internal/results/archive"
 	"coup/internal/run/runner"
 )
@@ -83,7 +83,7 @@ is inconclusive or has no verdict.`,
 func printComparisonTable(t *terminal.Terminal, sets, without [2][]archive.Run, rows []archive.Row) {
 	cells := [][]string{{"", "A", "B", "change", ""}}
 	for _, fact := range archive.Facts(sets[0], sets[1]) {
-		cells = append(cells, []string{fact.Name, format.Shorten(fact.A, 40), format.Shorten(fact.B, 40), "", ""})
+		cells = append(cells, []string{fact.Name, columns.Shorten(fact.A, 40), columns.Shorten(fact.B, 40), "", ""})
 	}
 	for _, row := range rows {
 		change := ""

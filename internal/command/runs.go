@@ -13,6 +13,7 @@ import (
 	"coup/internal/command/cli"
 	"coup/internal/command/terminal"
 	"coup/internal/format"
+	"coup/internal/format/columns"
 	"coup/internal/plaintext"
 	"coup/internal/results/archive"
 	"coup/internal/results/failurerecord"
@@ -105,7 +106,7 @@ func printRuns(t *terminal.Terminal, runs []archive.Run) {
 		}
 		rows = append(rows, []string{
 			r.Started.Local().Format("2006-01-02 15:04"), r.Verdict, r.Name, cmp.Or(r.Tested(), "-"), cmp.Or(r.Environment, "-"),
-			format.Shorten(cmp.Or(strings.Join(r.Faults, ","), "none"), 32), fmt.Sprint(r.Seed), recovery,
+			columns.Shorten(cmp.Or(strings.Join(r.Faults, ","), "none"), 32), fmt.Sprint(r.Seed), recovery,
 			format.Time(r.Length), firstSentence(r.Why),
 		})
 	}
@@ -132,7 +133,7 @@ func printFailureGroups(t *terminal.Terminal, groups []archive.FailureGroup) {
 }
 
 // firstSentence shortens a message to fit into a list.
-func firstSentence(text string) string { return format.Shorten(format.FirstSentence(text), 100) }
+func firstSentence(text string) string { return columns.Shorten(format.FirstSentence(text), 100) }
 
 func (a *app) newPrune() *cobra.Command {
 	var directory, before string

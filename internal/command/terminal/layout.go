@@ -3,9 +3,9 @@ package terminal
 import (
 	"fmt"
 	"strings"
-	"unicode/utf8"
 
 	"coup/internal/format"
+	"coup/internal/format/columns"
 )
 
 // Table formats rows as aligned columns. The first column is left-aligned, and the others are right-aligned. The first
@@ -29,14 +29,15 @@ func Align(rows [][]string, left int) [][]string {
 	widths := map[int]int{}
 	for _, row := range rows {
 		for i, cell := range row {
-			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
+			widths[i] = max(widths[i], columns.Width(cell))
 		}
 	}
 	for _, row := range rows {
 		for i, cell := range row {
-			pad := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell))
-			if row[i] = pad + cell; i < left {
-				row[i] = cell + pad
+			if i < left {
+				row[i] = columns.AlignLeft(cell, widths[i])
+			} else {
+				row[i] = columns.AlignRight(cell, widths[i])
 			}
 		}
 	}
@@ -59,28 +60,9 @@ func (t *Terminal) Hanging(text string, indent int) string {
 	width := max(20, min(t.Width(), 100)-indent)
 	var lines []string
 	for line := range strings.Lines(text) {
-		lines = append(lines, wrap(strings.TrimSpace(line), width)...)
+		lines = append(lines, columns.Wrap(strings.TrimSpace(line), width)...)
 	}
 	return strings.Join(lines, "\n"+strings.Repeat(" ", indent))
-}
-
-// wrap breaks text between words into lines of at most width columns. A longer word gets a line of
-// its own.
-func wrap(text string, width int) []string {
-	var lines []string
-	line := ""
-	for _, word := range strings.Fields(text) {
-		switch {
-		case line == "":
-			line = word
-		case len([]rune(line))+1+len([]rune(word)) <= width:
-			line += " " + word
-		default:
-			lines = append(lines, line)
-			line = word
-		}
-	}
-	return append(lines, line)
 }
 
 // List prints left-aligned rows under a dimmed heading. On a TTY, lines that are too long are truncated.
@@ -88,7 +70,7 @@ func (t *Terminal) List(rows [][]string) {
 	for i, row := range Align(rows, len(rows[0])) {
 		line := strings.TrimRight(strings.Join(row, "  "), " ")
 		if t.Live { // otherwise a program may be reading the output
-			line = format.Shorten(line, max(60, t.Width()))
+			line = columns.Shorten(line, max(60, t.Width()))
 		}
 		if i == 0 {
 			line = t.Paint(Dim, line)

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"coup/internal/format"
+	"coup/internal/format/columns"
 	"coup/internal/judge"
 	"coup/internal/run/runner"
 	"coup/nemesis"
@@ -34,7 +34,7 @@ func (t *Terminal) Step(s runner.Step) {
 	case runner.StepFailed:
 		t.step = ""
 		if t.Brief { // the verdict has the details
-			text = format.Shorten(format.OneLine(text), stepColumn)
+			text = columns.Shorten(format.OneLine(text), stepColumn)
 		}
 		t.line(t.Paint(Red, "✗"), text, format.Seconds(s.Took))
 	}
@@ -45,9 +45,7 @@ const stepColumn = 64
 
 // line prints a mark, a text, and the elapsed time in a column to its right.
 func (t *Terminal) line(mark, text, took string) {
-	if n := utf8.RuneCountInString(text); n < stepColumn {
-		text += strings.Repeat(" ", stepColumn-n)
-	}
+	text = columns.AlignLeft(text, stepColumn)
 	t.print(fmt.Sprintf("  %s %s %s\n", mark, text, t.Paint(Dim, fmt.Sprintf("%7s", took))))
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/format"
+	"coup/internal/format/columns"
 	"coup/internal/secret"
 )
 
@@ -139,7 +140,7 @@ func (t *Terminal) Erase() {
 // draw replaces the status line with text, truncated to the terminal's width so that it never wraps.
 func (t *Terminal) draw(text string) {
 	t.Erase()
-	_, _ = io.WriteString(t.Out, t.onScreen(t.Paint(Dim, format.Shorten(secret.Redact(text), t.Width()-1))))
+	_, _ = io.WriteString(t.Out, t.onScreen(t.Paint(Dim, columns.Shorten(secret.Redact(text), t.Width()-1))))
 	t.shown = true
 }
 

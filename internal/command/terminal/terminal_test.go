@@ -42,7 +42,6 @@ func TestWords(t *testing.T) {
 	require.Equal(t, "1 ok  0 fail  0 info  0/s", ProgressLine(runner.Progress{OK: 1, Unsaid: true}))
 	require.Equal(t, "1:05", clock(64001*time.Millisecond))
 	require.Equal(t, "ab…", format.Shorten("abcdef", 3))
-	require.Equal(t, []string{"a bb", "longword", "c"}, wrap("a bb longword c", 5))
 }
 
 // Catches an order of reasons that hides the original cause, or mixes the reasons for different verdicts.

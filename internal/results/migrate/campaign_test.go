@@ -50,6 +50,13 @@ func TestTheLinesOfASoakShareItsSystem(t *testing.T) {
 	}
 }
 
+func TestTheReasonsOfASoakGetTheirFacts(t *testing.T) {
+	require.Contains(t, converted(t, SoakRecords(), `{"schema": 1, "ended": {"reasons": [
+		{"verdict": "violation", "checker": "processes", "text": "n1 exited."}]}}`), `"anomaly"`)
+	require.Contains(t, converted(t, SoakRecords(), `{"schema": 2, "window": {"report": {"distinct_failures": [
+		{"suspects": [{"id": -1}]}]}}}`), `"first_start":true`)
+}
+
 func TestTheRecordOfFailuresKeepsItsCountsAndSettings(t *testing.T) {
 	require.JSONEq(t, `{"name": "raftnode", "latest_round": "", "turns": {"joint-reconfig": 3},
 		"passed": [{"settings": ["--node-flag=[--at-max-leader-ticks,step-down]", "--binary"]}]}`,

@@ -9,6 +9,19 @@
 //	incidents.jsonl         that of run.json        3
 //	nodes/status.jsonl      that of run.json        3
 //	verdict.json            schema, record_version  1, 3
+//	control.json            schema                  2
+//	minimized.json          schema                  2
+//	replay.json             schema                  1
+//	clusters.json           schema                  3
+//	test.json               version                 2
+//	windows.jsonl           schema, in each line    3
+//	course.json, past.json  schema                  2
+//	batch.json, sweep.json  schema                  2
+//	a shard's record        schema                  2
+//	failed-before.json      format                  3
+//	a claim at endpoints    schema                  1
+//	crash point coverage    version                 3 (in package coverage)
+//	stream.1.tsv            its name                1
 //
 // To change the meaning of a stored field, raise the version of its file, and convert the earlier ones here. A new
 // optional field needs neither. Signatures and causes are not converted, because that would take the run that showed

@@ -55,6 +55,12 @@ func respellField(key string, value any, system string) any {
 		if line, ok := value.(string); ok {
 			return ShellLine(line)
 		}
+	case "suspects":
+		for _, element := range valueAt[[]any](value) {
+			if suspect := valueAt[jsonObject](element); strings.HasPrefix(valueAt[json.Number](suspect, "id").String(), "-") {
+				suspect["first_start"] = true // see markFirstStart
+			}
+		}
 	case "options":
 		return respellOptions(value)
 	case "known_failures", "proof", "value": // these hold the user's words and data

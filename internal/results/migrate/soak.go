@@ -1,23 +1,30 @@
 package migrate
 
 import (
+	"encoding/json"
 	"regexp"
 	"slices"
+
+	"coup/checker/record"
 )
 
 // SoakRecords returns the format of the lines of one windows.jsonl, which must be decoded in order. A resumed soak may
 // have lines of several versions. Version 1 lacks the gaps of reasons and the tested time. Version 2 has former flags
 // and fault names.
 func SoakRecords() Format {
-	system := ""
+	var system string
+	var nodes []string
 	return Format{Version: 3, field: "schema", convert: func(line jsonObject, version int) error {
 		if begun := valueAt[jsonObject](line, "begun"); begun != nil {
 			system = valueAt[string](begun, "info", "options", "system")
+			nodes = stringsAt(begun, "info", "check", "members")
 		}
 		if version == 1 {
 			addSoakGaps(line)
 		}
 		respell(line, system)
+		addSoakAnomalies(valueAt[jsonObject](line, "window", "report"), nodes)
+		addSoakAnomalies(valueAt[jsonObject](line, "ended"), nodes)
 		return nil
 	}}
 }
@@ -32,6 +39,16 @@ func SoakPast(system string) Format {
 
 // SoakCourse is the format of course.json. Version 1 had no number, and already had today's fault names.
 var SoakCourse = Format{Version: 2, field: "schema", unnumbered: true}
+
+// addSoakAnomalies applies [Reasons] to the reasons of an object, which may be nil. The reader reports invalid ones.
+func addSoakAnomalies(parent jsonObject, nodes []string) {
+	var reasons []record.Reason
+	text, _ := json.Marshal(parent["reasons"]) // it was read from JSON
+	if json.Unmarshal(text, &reasons) == nil && slices.ContainsFunc(reasons, lacksAnomaly) {
+		Reasons(reasons, nodes)
+		parent["reasons"] = reasons
+	}
+}
 
 // addSoakGaps completes a line of version 1.
 func addSoakGaps(line jsonObject) {

@@ -94,7 +94,7 @@ func TestSharedPackagesNeedNeitherRaftnodeNorPages(t *testing.T) {
 	}
 	require.NotEmpty(t, dependencies["internal/results/rundir"])
 	for _, to := range dependencies["internal/results/rundir"] {
-		assert.False(t, within(to, "internal/results") && to != migrations,
+		assert.False(t, within(to, "internal/results") && !within(to, migrations),
 			"the runner and the judge depend on %s, through rundir", to)
 	}
 }

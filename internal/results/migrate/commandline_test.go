@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -56,10 +57,10 @@ func TestStoredCommandLinesGetTodaysSpellings(t *testing.T) {
 func TestStoredOptionsGetTodaysSpellings(t *testing.T) {
 	converted := Options([]byte(`{"seed":18446744073709551615,"faults":["island:2","kill=leader"],
 		"schedule":[{"fault":"island"}],"earlier_turns":{"rehang":1},"node_flags":["--at-max-reign=abdicate"],
-		"consistency":"linearizability","repeat":"coup soak --max-reign 1s"}`))
+		"consistency":"linearizability","max_reign_ns":1,"repeat":"coup soak --max-reign 1s"}`))
 	require.JSONEq(t, `{"seed":18446744073709551615,"faults":["isolated-removal:2","kill=leader"],
 		"schedule":[{"fault":"isolated-removal"}],"earlier_turns":{"switch-upstream":1},
-		"node_flags":["--at-max-leader-ticks=step-down"],"consistency":"linearizable",
+		"node_flags":["--at-max-leader-ticks=step-down"],"consistency":"linearizable","max_leadership_ns":1,
 		"repeat":"coup soak --max-leadership 1s"}`, string(converted))
 	require.Contains(t, string(converted), "18446744073709551615")
 	for _, same := range []string{`{"system": "mine.toml", "faults": ["island"]}`, "null", "[", ""} {
@@ -70,4 +71,11 @@ func TestStoredOptionsGetTodaysSpellings(t *testing.T) {
 func TestAMinimizedScenarioGetsTodaysWords(t *testing.T) {
 	require.Equal(t, "cluster of 3 with atMaxLeaderTicks step-down\nput abdicate 1\n",
 		Scenario("cluster of 3 with atMaxReign abdicate\nput abdicate 1\n"))
+}
+
+func TestARunIsCheckedAgainstTodaysTerms(t *testing.T) {
+	var info struct{ Check struct{ Consistency string } }
+	stored := `{"schema":1,"record_version":2,"check":{"consistency":"stale-read=5s"}}`
+	require.NoError(t, DecodeRunInfo(filepath.Join(t.TempDir(), "run.json"), []byte(stored), &info))
+	require.Equal(t, "stale-reads=5s", info.Check.Consistency)
 }

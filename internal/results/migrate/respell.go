@@ -51,6 +51,10 @@ func respellField(key string, value any, system string) any {
 		if words := stringsAt(value); words != nil {
 			return respellSettings(words, system)
 		}
+	case "consistency":
+		if terms, ok := value.(string); ok {
+			return Consistency(terms)
+		}
 	case "repeat":
 		if line, ok := value.(string); ok {
 			return ShellLine(line)

@@ -44,7 +44,8 @@ func (r Run) renameFaultsIn(f *runFile, key string) {
 	convertField(f, key, func(value *any) { *value = r.renameFaults(*value, faultFields[key]) })
 }
 
-// renameFaults converts a decoded JSON value. named means that it is the value of one of faultFields.
+// renameFaults converts the names of faults and guarantees in a decoded JSON value. named means that it is the value of
+// one of faultFields.
 func (r Run) renameFaults(value any, named bool) any {
 	switch value := value.(type) {
 	case string:
@@ -58,6 +59,9 @@ func (r Run) renameFaults(value any, named bool) any {
 	case map[string]any:
 		renamed := make(map[string]any, len(value))
 		for key, field := range value {
+			if terms, isText := field.(string); isText && key == "consistency" {
+				field = Consistency(terms)
+			}
 			if field = r.renameFaults(field, faultFields[key]); named {
 				key = r.faultName(key)
 			}

@@ -17,6 +17,7 @@ func Options(stored json.RawMessage) json.RawMessage {
 		return stored
 	}
 	before, _ := json.Marshal(options) // what was decoded can be encoded
+	renameOption(options, "max_reign_ns", "max_leadership_ns")
 	system, _ := options["system"].(string)
 	fault := func(name string) string { return FaultNameOf(system, name) }
 	for key, convert := range map[string]func(string) string{

@@ -101,7 +101,7 @@ type Options struct {
 	// DiskRules is the value of CurrentDiskRules when the run was made. It is 0 if kills lose no data.
 	DiskRules int `json:"disk_rules,omitempty"`
 	// MaxReign is how long a node may lead before its process exits and is restarted. 0 means no limit.
-	MaxReign time.Duration `json:"max_reign_ns,omitempty"`
+	MaxReign time.Duration `json:"max_leadership_ns,omitempty"`
 	// Mix is FullMix or BasicMix. Empty means BasicMix, so that recorded runs without this field replay correctly.
 	Mix string `json:"mix,omitempty"`
 	// Omit lists words of the client's declaration that this run ignores; see workload.Definition.Optional.

@@ -40,7 +40,8 @@ func remember(namespace string, writers []string) error {
 	if err != nil {
 		return err
 	}
-	text, _ := json.Marshal(claim{Schema: migrate.EndpointClaim.Version, Owner: self.String(), Writers: writers}) // strings can always be encoded
+	own := claim{Schema: migrate.EndpointClaim.Version, Owner: self.String(), Writers: writers}
+	text, _ := json.Marshal(own) // strings can always be encoded
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}

@@ -49,7 +49,7 @@ func storedVerdicts(t *testing.T, project string) map[string]verdict {
 
 // Catches a stored run or soak that cannot be checked, or that loses its verdict, a signature, a cause or its control.
 func TestRunsKeepTheirVerdicts(t *testing.T) {
-	const archives = "*-run *-run-with-groups *-simulation *-replay *-crash-points *-clusters e68afe1-control 538fdd4-control *-soak* 04ec85d7-batch"
+	const archives = "*-run *-run-with-groups *-simulation *-replay *-crash-points *-clusters *-control *-soak* 04ec85d7-batch"
 	forEach(t, archives, func(t *testing.T, project string) {
 		for dir, want := range storedVerdicts(t, project) {
 			var got struct {
@@ -103,15 +103,22 @@ func TestRunsOnRealNodesCanBeReplayed(t *testing.T) {
 		faults int
 		binary string
 	}{
-		"68a2bfc-crash-points": {1, ""},
-		"e68afe1-control":      {1, ""},
+		"68a2bfc-crash-points":     {1, ""},
+		"e68afe1-control":          {1, ""},
+		"04ec85d7-control":         {1, "bin/raftnode"},
+		"04ec85d7-run":             {5, "bin/raftnode"},
+		"04ec85d7-run-with-groups": {1, ""},
 	} {
 		t.Run(archive, func(t *testing.T) {
 			recording, err := replay.Load(only(t, unpack(t, archive), "results/runs/run/*"))
 			require.NoError(t, err)
 			require.Len(t, recording.Options.Schedule, want.faults)
 			require.Equal(t, want.binary, recording.NamedBinary())
-			faults, err := nemesis.Parse(strings.Join(recording.Options.Faults, ","))
+			var names []string
+			for _, planned := range recording.Options.Schedule {
+				names = append(names, recording.Spell(planned.Fault))
+			}
+			faults, err := nemesis.Parse(strings.Join(names, ","))
 			require.NoError(t, err)
 			require.NoError(t, recording.Options.Validate(faults))
 		})

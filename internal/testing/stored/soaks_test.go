@@ -13,11 +13,16 @@ import (
 
 const soakLoad = "soak --resume auto --env netns --rate 10 --concurrency 2 --seed 1 --duration 1h "
 
-// soakCommands has the command line of each stored soak, as a user would write it today.
+// soakCommands has the command line of each stored soak, as a user would write it today. The last one was started with
+// --raftnode, --max-reign, --at-max-reign abdicate, a synonym in --consistency, and former names of faults.
 var soakCommands = map[string]string{
 	"e1fe2d5-soak": soakLoad + "--nodes 3 --faults none --window 4s --max-leadership 0",
 	"e68afe1-soak": soakLoad + "--nodes 3 --faults none --window 4s --max-leadership 0",
 	"538fdd4-soak": soakLoad + "--nodes 3 --faults none --window 2s --warm-up 200ms --max-leadership 0",
+	"04ec85d7-soak": soakLoad + "--nodes 5 --binary bin/raftnode --consistency linearizable --max-leadership 5s " +
+		"--faults isolated-removal,switch-upstream,unknown-members,superseded-snapshot,joint-reconfig,joint-reconfig," +
+		"corruption,kill-leader --node-flag=--at-max-leader-ticks --node-flag=step-down " +
+		"--window 7s --interval 1s --warm-up 200ms --overtime 0s",
 }
 
 // Catches an interrupted soak that cannot be resumed.

@@ -49,7 +49,8 @@ func storedVerdicts(t *testing.T, project string) map[string]verdict {
 
 // Catches a stored run or soak that cannot be checked, or that loses its verdict, a signature, a cause or its control.
 func TestRunsKeepTheirVerdicts(t *testing.T) {
-	const archives = "*-run *-run-with-groups *-simulation *-replay *-crash-points *-clusters *-control *-soak* 04ec85d7-batch"
+	const archives = "*-run *-run-with-groups *-simulation *-replay *-crash-points " +
+		"*-clusters *-control *-soak* 04ec85d7-batch"
 	forEach(t, archives, func(t *testing.T, project string) {
 		for dir, want := range storedVerdicts(t, project) {
 			var got struct {

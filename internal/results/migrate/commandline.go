@@ -52,8 +52,8 @@ func Arguments(stored []string) []string {
 // ShellLine is like [Arguments], for a command line that was stored as one text, such as the one that repeats a run.
 func ShellLine(stored string) string { return strings.Join(Arguments(strings.Split(stored, " ")), " ") }
 
-// faultsInFile returns the selection in a faults file as a value of --faults. It returns "" if there is no such file any
-// more. The flag then stays, and a command that is given it says what to use instead.
+// faultsInFile returns the selection in a faults file as a value of --faults. It returns "" if the file is gone.
+// The flag then stays, and a command that is given it says what to use instead.
 func faultsInFile(path string) string {
 	if path == "" {
 		return ""

@@ -113,8 +113,8 @@ func Load(dir string) (r Result, err error) {
 		return r, fmt.Errorf("%s: %w", FileClusters, err)
 	}
 	if !r.Grows {
-		if err := rundir.ReadBounded(filepath.Join(dir, report.FileSeries), "clusters", maxClusters, &r.info); err != nil {
-			return r, fmt.Errorf("%s: %w", report.FileSeries, err)
+		if r.info, err = rundir.LoadSeries(dir); err != nil {
+			return r, err
 		}
 	}
 	if r.Workers < 1 || r.Workers > MaxWorkers {

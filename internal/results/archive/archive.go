@@ -158,8 +158,8 @@ func At(dir string) Run {
 		Options     json.RawMessage   `json:"options"`
 	}
 	var info about
-	hasInfo := decode(filepath.Join(dir, "run.json"), &info) == nil
-	r.series = !hasInfo && decode(filepath.Join(dir, report.FileSeries), &info) == nil
+	hasInfo := decodeStored(filepath.Join(dir, "run.json"), &info, migrate.DecodeRunInfo) == nil
+	r.series = !hasInfo && decodeStored(filepath.Join(dir, report.FileSeries), &info, migrate.DecodeRunInfo) == nil
 	hasInfo = hasInfo || r.series
 	if line := firstLine(filepath.Join(dir, rundir.FileWindows)); line != nil {
 		var soak struct {
@@ -202,7 +202,8 @@ func At(dir string) Run {
 		Took time.Duration `json:"took_ns"`    // soak only
 		Ops  int           `json:"operations"` // soak only
 	}
-	_ = decode(filepath.Join(dir, "verdict.json"), &checked) // a missing file leaves the verdict empty
+	// A missing file leaves the verdict empty.
+	_ = decodeStored(filepath.Join(dir, "verdict.json"), &checked, migrate.DecodeVerdict)
 	_ = decode(filepath.Join(dir, rundir.FileSoak), &checked)
 	r.Verdict, r.Operations, r.Length = string(checked.Verdict), max(checked.Stats.Invoked, checked.Ops),
 		max(r.Length, checked.Took)
@@ -249,6 +250,16 @@ func firstLine(path string) []byte {
 		return nil
 	}
 	return line
+}
+
+// decodeStored decodes a file of a run in today's form. It takes what it can from a file of another version, so that
+// the run is still listed with its verdict, and is not pruned for the lack of one.
+func decodeStored(path string, v any, convert func(path string, text []byte, into any) error) error {
+	text, err := plaintext.ReadFile(path)
+	if err != nil || convert(path, text, v) == nil {
+		return err
+	}
+	return json.Unmarshal(text, v)
 }
 
 func decode(path string, v any) error {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -125,7 +124,7 @@ func (r *Record) lastGood(t *Test, s Sighting) *Moment {
 func (s Subject) Identify(dir string) Build {
 	info, err := rundir.LoadInfo(dir)
 	if err != nil { // it may have had several clusters
-		err = rundir.ReadBounded(filepath.Join(dir, rundir.FileSeries), "plan", rundir.MaxSteps, &info)
+		info, err = rundir.LoadSeries(dir)
 	}
 	if err != nil || dir == "" {
 		return Build{}

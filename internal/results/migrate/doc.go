@@ -4,7 +4,7 @@
 // A file of a later version, or one that does not parse, is an error. The current versions are:
 //
 //	file                    field                   version
-//	run.json                schema, record_version  1, 3
+//	run.json, series.json   schema, record_version  1, 3
 //	faults.jsonl            that of run.json        3
 //	incidents.jsonl         that of run.json        3
 //	nodes/status.jsonl      that of run.json        3

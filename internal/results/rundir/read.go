@@ -1,6 +1,7 @@
 package rundir
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -127,6 +128,17 @@ func LoadInfo(dir string) (Info, error) {
 	}
 	if err != nil {
 		return info, fmt.Errorf("%s is not a run directory: %w", filepath.Dir(path), err)
+	}
+	err = migrate.DecodeRunInfo(path, text, &info)
+	return info, err
+}
+
+// LoadSeries reads the series.json in dir.
+func LoadSeries(dir string) (info Info, err error) {
+	path := filepath.Join(dir, FileSeries)
+	var text json.RawMessage
+	if err := ReadBounded(path, "plan", MaxSteps, &text); err != nil {
+		return info, fmt.Errorf("%s: %w", path, err)
 	}
 	err = migrate.DecodeRunInfo(path, text, &info)
 	return info, err

@@ -20,7 +20,9 @@ import (
 
 func TestReportsShowAFailureWithItsSuspect(t *testing.T) {
 	crash := record.Reason{Verdict: record.Violation, Checker: checker.NameProcesses, At: 7 * time.Second,
-		Text: "n1 exited unexpectedly (exit status 2): panic: <b>boom</b>."}
+		Text: "n1 exited unexpectedly (exit status 2): panic: <b>boom</b>.",
+		Anomaly: &record.Anomaly{Kind: record.AnomalyExit, Nodes: []string{"n1"}, At: 7 * time.Second,
+			Crash: &record.Crash{Status: "exit status 2", Line: "panic: <b>boom</b>"}}}
 	info := rundir.Info{Name: "run", Check: rundir.CheckOptions{Members: []string{"n1"}},
 		Findings: []record.Reason{crash},
 		KeptData: []rundir.KeptData{{Finding: "another wording", At: crash.At, Path: "nodes/n1/data-before-start"}},

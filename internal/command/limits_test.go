@@ -16,7 +16,7 @@ import (
 
 func TestOversizedListsAreRefused(t *testing.T) {
 	dir := t.TempDir()
-	put(t, filepath.Join(dir, report.FileSeries), "{}")
+	put(t, filepath.Join(dir, report.FileSeries), `{"schema":1}`)
 	for extra := range 2 {
 		put(t, filepath.Join(dir, rundir.FileMinimized),
 			`{"schema":1,"title":"faults","Faults":[{}`+strings.Repeat(",{}", rundir.MaxSteps-1+extra)+"]}")

@@ -186,6 +186,8 @@ func TestWithoutAFailureASearchIsAnOrdinaryRun(t *testing.T) {
 	require.Equal(t, 10*time.Minute, w.setups[0].Options.Duration)
 	require.Equal(t, r.Clusters[0].Conclusion, r.Conclusion)
 	r.Clusters[0].Dir = t.TempDir()
+	require.NoError(t, rundir.WriteJSON(filepath.Join(r.Clusters[0].Dir, rundir.FileInfo),
+		rundir.Info{Schema: rundir.Schema}))
 	split := func(outcome nemesis.Outcome) {
 		e := nemesis.Event{Fault: "split", Phase: nemesis.Install, Outcome: outcome}
 		line, err := json.Marshal(e)

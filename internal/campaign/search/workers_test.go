@@ -268,7 +268,7 @@ func TestWarningsAboutTheMachine(t *testing.T) {
 
 func TestTheFirstVersionOfTheRecordStillLoads(t *testing.T) {
 	dir := t.TempDir()
-	require.NoError(t, os.WriteFile(filepath.Join(dir, report.FileSeries), []byte(`{}`), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, report.FileSeries), []byte(`{"schema":1}`), 0o644))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, FileClusters),
 		[]byte(`{"schema":1,"workers":2,"clusters":[{"number":2,"worker":1,"run":"a","took_ns":5,"stopped":true}]}`), 0o644))
 	r, err := Load(dir)

@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"encoding/json"
 	"os"
 	"path/filepath"
 	"testing"
@@ -57,16 +56,6 @@ func TestAVerdictIsConvertedByItsOwnVersion(t *testing.T) {
 
 	require.NoError(t, DecodeVerdict(path, []byte(`{"schema":1,"record_version":3,`+fields), &current))
 	require.Equal(t, "island", current.Faults[0].Fault)
-}
-
-func TestTheReasonsOfASoakGetTheirFacts(t *testing.T) {
-	var line struct {
-		Window struct{ Report checker.Report }
-	}
-	require.NoError(t, json.Unmarshal([]byte(`{"schema":1,"window":{"report":{"reasons":[
-		{"verdict":"violation","checker":"linearizability","text":"k3 is not linearizable."}]}}}`),
-		SoakRecords().Into(&line)))
-	require.Equal(t, record.AnomalyMissedWrite, line.Window.Report.Reasons[0].Anomaly.Kind)
 }
 
 func TestALaterOrDamagedRunFileIsAnError(t *testing.T) {

@@ -28,7 +28,7 @@ func ScopeLines(s *record.Scope, brief bool) (lines []ScopeLine) {
 			lines = append(lines, ScopeLine{label, strings.Join(items, ", ")})
 		}
 	}
-	injected := s.Injected
+	injected := slices.Clone(s.Injected)
 	for i, fault := range s.Injected {
 		if nodes := s.UnknownRoles[fault]; nodes != nil {
 			injected[i] = fmt.Sprintf("%s (hit %s; roles unknown)", fault, strings.Join(nodes, " "))

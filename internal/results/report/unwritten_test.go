@@ -66,12 +66,14 @@ func TestTheCheckersGetTheRunsRequirements(t *testing.T) {
 		AutoCompacts: true, ExpectedErrors: []string{"busy"}, Consistency: "stale-reads",
 	}
 	wanted.Processes.Start, wanted.Proven, wanted.StoppedCleanly = 7, []string{"snapshot"}, true
+	wanted.Waivers, wanted.Definitions = &rundir.Waivers{}, map[string]string{"stop": "a"}
 	from, to := reflect.ValueOf(wanted), reflect.ValueOf((rundir.Info{Check: wanted}).CheckOptions())
 	for i := range from.NumField() {
 		name := from.Type().Field(i).Name
 		require.False(t, from.Field(i).IsZero(), "%s: set it here, too", name)
 		// Package judge handles these.
-		if name != "ActionLogs" && name != "Processes" && name != "Proven" && name != "StoppedCleanly" {
+		if name != "ActionLogs" && name != "Processes" && name != "Proven" && name != "StoppedCleanly" &&
+			name != "Waivers" && name != "Definitions" {
 			require.Equal(t, from.Field(i).Interface(), to.FieldByName(name).Interface(), name)
 		}
 	}

@@ -52,12 +52,46 @@ func (r *Report) hintAtRepetitions(ops []history.Op, options Options) {
 			}
 		}
 		offends := func(op history.Op) bool { return op.F == history.Read && op.Return == reason.At }
-		if at := slices.IndexFunc(ofKey, offends); at >= 0 && mayShowRepetition(ofKey[at], ofKey) {
-			r.Reasons[i].Hint = "The write of this value was still under way when it was overwritten, so it may have " +
-				"taken effect twice: check whether the client, or a node that forwards it, sends it again after a " +
-				"lost response."
+		switch at := slices.IndexFunc(ofKey, offends); {
+		case at < 0:
+		case mayShowRepetition(ofKey[at], ofKey):
+			r.Reasons[i].Hint = "The write of this value was still under way when it was overwritten, " + repetitionAdvice
+		case hasUnknownWrite(ofKey[at], ops) && allNodesAgree(ofKey[at], ofKey):
+			r.Reasons[i].Hint = "The write of this value had an unknown outcome, and all nodes that were read next returned " +
+				"it again, " + repetitionAdvice
 		}
 	}
+}
+
+const repetitionAdvice = "so it may have taken effect twice: check whether the client, or a node that forwards it, " +
+	"sends it again after a lost response."
+
+// hasUnknownWrite reports whether the value of a read comes from a write with an unknown outcome.
+func hasUnknownWrite(read history.Op, ops []history.Op) bool {
+	return slices.ContainsFunc(ops, func(op history.Op) bool {
+		return op.F == history.Write && op.Outcome == history.Info && op.Key == read.Key && op.In == read.Out
+	})
+}
+
+// allNodesAgree reports whether the reads that follow one until the next change return its value, also at another node.
+// A replica that merely lags cannot cause that. ops are the successful operations on that key.
+func allNodesAgree(read history.Op, ops []history.Op) (agree bool) {
+	nextChange := record.Never
+	for _, op := range ops {
+		if op.F.Changes() && op.Return > read.Invoke {
+			nextChange = min(nextChange, op.Invoke)
+		}
+	}
+	for _, op := range ops {
+		if op.F != history.Read || op.Invoke < read.Return || op.Return >= nextChange {
+			continue
+		}
+		if op.Out != read.Out {
+			return false
+		}
+		agree = agree || op.Node != read.Node
+	}
+	return agree
 }
 
 // mayShowRepetition reports whether the value of a read had been overwritten, but only before its own write returned.

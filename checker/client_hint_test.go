@@ -42,6 +42,12 @@ func TestSetupHint(t *testing.T) {
 		}
 		return ops
 	}
+	// A write that timed out is read, overwritten, and read again at a replica. Then another node returns a value.
+	timedOut := func(next int64) []history.Op {
+		ops := atReplica(returned(2000, 1))
+		ops[0].Outcome, ops[0].Return = history.Info, history.Never
+		return append(ops, read(90, 2024, 2025, next))
+	}
 	for name, c := range map[string]struct {
 		ops     []history.Op
 		options Options
@@ -51,18 +57,20 @@ func TestSetupHint(t *testing.T) {
 			`before any fault was injected.* Stale reads .*consistency = "stale-reads"`},
 		"read of a later write": {append(stale(2000)[:2], read(90, 2020, 2021, -6), read(90, 2030, 2031, -7),
 			write(90, 2040, 2041, -7)), Options{Client: "it"}, "Check that it maps .*nodes replicate.*has a bug"},
-		"value never written":   {unwritten(2000), Options{Client: "it"}, "Check that it uses the requested key"},
-		"failed write was read": {failed, Options{Client: "it"}, "Check that it reports fail only"},
-		"failed after a fault":  {refused, Options{Client: "it"}, `error "timed out". Check that it reports fail only`},
-		"cas ran twice":         {repeated, Options{Client: "it"}, "runs twice"},
-		"write ran twice":       {returned(20_000, 15), Options{Client: "it"}, "taken effect twice"},
-		"write had returned":    {returned(20_000, 5), Options{Client: "it"}, "^$"},
-		"no fault to repeat it": {atReplica(returned(2000, 15)), Options{Client: "it"}, "Stale reads"},
-		"missing key":           {[]history.Op{read(90, 2000, 2001, 0)}, Options{Client: "it"}, "null for a missing key"},
-		"cas does not compare":  {confirmed, Options{Client: "it"}, "compares the value in a cas"},
-		"coup's own client":     {unwritten(2000), Options{}, "^$"},
-		"after the first fault": {unwritten(20_000), Options{Client: "it"}, "^$"},
-		"later window":          {unwritten(2000), Options{Client: "it", Continued: true}, "^$"},
+		"value never written":      {unwritten(2000), Options{Client: "it"}, "Check that it uses the requested key"},
+		"failed write was read":    {failed, Options{Client: "it"}, "Check that it reports fail only"},
+		"failed after a fault":     {refused, Options{Client: "it"}, `error "timed out". Check that it reports fail only`},
+		"cas ran twice":            {repeated, Options{Client: "it"}, "runs twice"},
+		"write ran twice":          {returned(20_000, 15), Options{Client: "it"}, "taken effect twice"},
+		"write had returned":       {returned(20_000, 5), Options{Client: "it"}, "^$"},
+		"no fault to repeat it":    {atReplica(returned(2000, 15)), Options{Client: "it"}, "Stale reads"},
+		"repeated after a timeout": {timedOut(-5), Options{Client: "it"}, "^The write .* unknown outcome.* twice"},
+		"only one replica lags":    {timedOut(-6), Options{Client: "it"}, "Stale reads"},
+		"missing key":              {[]history.Op{read(90, 2000, 2001, 0)}, Options{Client: "it"}, "null for a missing key"},
+		"cas does not compare":     {confirmed, Options{Client: "it"}, "compares the value in a cas"},
+		"coup's own client":        {unwritten(2000), Options{}, "^$"},
+		"after the first fault":    {unwritten(20_000), Options{Client: "it"}, "^$"},
+		"later window":             {unwritten(2000), Options{Client: "it", Continued: true}, "^$"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := passingRun()

@@ -321,6 +321,9 @@ func agreedListing(listings []membership.Request, failures []error) (membership.
 		for i, other := range listings {
 			switch {
 			case !slices.Contains(listing.Listed.Voters, other.Node): // some systems send learners nothing
+			case resultOf(failures[i]) == membership.Refused:
+				err = fmt.Errorf("%w; every voter must list the members, unless the system declares linearizable_list",
+					failures[i])
 			case failures[i] != nil:
 				err = failures[i]
 			case !other.Listed.Equal(*listing.Listed):

@@ -1,0 +1,229 @@
+package script
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"coup/internal/plaintext"
+)
+
+// The limits of a script.
+const (
+	maxSteps  = 200
+	maxLength = 10 * time.Minute // see Script.Length
+	maxCount  = 100_000
+)
+
+// Load returns the script that the value of the fault script denotes: its steps, or else the path of its file.
+func Load(value string) (Script, error) {
+	first, _, _ := strings.Cut(value, " ")
+	if slices.Contains(verbs(), strings.TrimSuffix(first, ";")) {
+		return Parse(value)
+	}
+	text, err := plaintext.ReadConfig(value)
+	if err != nil {
+		return Script{}, err
+	}
+	text, err = plaintext.Decode(text)
+	if err != nil {
+		return Script{}, fmt.Errorf("%s: %w", value, err)
+	}
+	s, err := Parse(string(text))
+	if err != nil {
+		return Script{}, fmt.Errorf("%s: %w", value, err)
+	}
+	return s, nil
+}
+
+// Parse parses the text form. Steps are separated by line breaks or semicolons, and # starts a comment. An error names
+// its line.
+func Parse(text string) (Script, error) {
+	p := parser{single: map[string]bool{}}
+	number := 0
+	for line := range strings.Lines(text) {
+		number++
+		line, _, _ = strings.Cut(line, "#")
+		for statement := range strings.SplitSeq(line, ";") {
+			if err := p.add(strings.Fields(strings.ToLower(statement))); err != nil {
+				return Script{}, fmt.Errorf("line %d: %w", number, err)
+			}
+		}
+	}
+	if len(p.script.Steps) == 0 {
+		return Script{}, errors.New("the script has no steps")
+	}
+	return p.script, nil
+}
+
+type parser struct {
+	script Script
+	single map[string]bool // by name so far, whether it stands for one node
+}
+
+// add parses the words of one step, if there are any.
+func (p *parser) add(words []string) error {
+	if len(words) == 0 {
+		return nil
+	}
+	step, err := p.step(words)
+	if err != nil {
+		return err
+	}
+	if step.Name != "" {
+		p.single[step.Name] = p.isSingle(step.choice().Nodes)
+	}
+	p.script.Steps = append(p.script.Steps, step)
+	switch {
+	case len(p.script.Steps) > maxSteps:
+		return fmt.Errorf("a script has at most %d steps", maxSteps)
+	case p.script.Length() > maxLength:
+		return fmt.Errorf("a script waits for at most %v in all", maxLength)
+	case p.script.Has(Hold) && p.script.Has(Remove):
+		return errors.New("a script cannot both hold messages and remove a member, since the request could outlast it")
+	}
+	return nil
+}
+
+func (p *parser) step(words []string) (s Step, err error) {
+	words, name := cutClause(words, "as")
+	words, limit := cutClause(words, "within")
+	i := slices.IndexFunc(Forms, func(f Form) bool { return f.matches(words) })
+	if i < 0 {
+		return s, unknownStep(words)
+	}
+	s.Form = Forms[i]
+	for at, field := range s.Form.words() {
+		if err := p.fill(&s, field, words[at]); err != nil {
+			return s, err
+		}
+	}
+	if limit != "" {
+		if !s.Form.awaitsEvent() {
+			return s, errors.New(`only "wait until" takes "within"`)
+		}
+		if s.Within, err = parseTime(limit); err != nil {
+			return s, err
+		}
+	}
+	s.Name = name
+	return s, p.checkName(s)
+}
+
+// cutClause removes a keyword and its argument from the end of a step.
+func cutClause(words []string, keyword string) (rest []string, argument string) {
+	if n := len(words); n > 2 && words[n-2] == keyword {
+		return words[:n-2], words[n-1]
+	}
+	return words, ""
+}
+
+func (f Form) matches(words []string) bool {
+	return slices.EqualFunc(f.words(), words, func(pattern, word string) bool {
+		return pattern == word || pattern == strings.ToUpper(pattern)
+	})
+}
+
+// fill sets the field that a word of the form stands for, if it stands for one.
+func (p *parser) fill(s *Step, field, word string) (err error) {
+	switch field {
+	case "NODE", "NODES":
+		s.Nodes, err = p.selector(word)
+		if err == nil && field == "NODE" && !p.isSingle(s.Nodes) {
+			return fmt.Errorf("%s needs one node, but %q may be several", s.Form.verb(), word)
+		}
+	case "OTHERS":
+		s.Others, err = p.selector(word)
+	case "TIME":
+		s.Time, err = parseTime(word)
+	case "COUNT":
+		s.Count, err = strconv.Atoi(word)
+		if err != nil || s.Count < 1 || s.Count > maxCount {
+			return fmt.Errorf("%q is not a number from 1 to %d", word, maxCount)
+		}
+	case "LOAD":
+		s.Load = word
+		if !slices.Contains(Loads, word) {
+			return fmt.Errorf("%q is not a load: use %s", word, strings.Join(Loads, ", "))
+		}
+	}
+	return err
+}
+
+func parseTime(word string) (time.Duration, error) {
+	d, err := time.ParseDuration(word)
+	if err != nil || d < time.Millisecond || d > maxLength {
+		return 0, fmt.Errorf("%q is not a time from 1ms to %v, such as 300ms or 2s", word, maxLength)
+	}
+	return d, nil
+}
+
+func (p *parser) selector(word string) (Selector, error) {
+	terms := strings.Split(word, "+")
+	for _, term := range terms {
+		if _, named := p.single[term]; !named && !slices.Contains(roles, term) && !nodePattern.MatchString(term) {
+			return nil, fmt.Errorf(`%q selects no nodes: use %s, a node such as n1, or a name that "as" has given`, term,
+				strings.Join(roles, ", "))
+		}
+	}
+	return terms, nil
+}
+
+func (p *parser) isSingle(s Selector) bool {
+	if len(s) != 1 {
+		return false
+	}
+	return p.single[s[0]] || slices.Contains([]string{Leader, Follower, Any}, s[0]) || nodePattern.MatchString(s[0])
+}
+
+func (p *parser) checkName(s Step) error {
+	_, taken := p.single[s.Name]
+	switch {
+	case s.Name == "" && s.Form == Choose:
+		return errors.New(`choose needs a name, as in "choose follower as victim"`)
+	case s.Name == "":
+		return nil
+	case !s.Form.selects():
+		return fmt.Errorf(`%s selects no nodes, so it takes no "as"`, s.Form.verb())
+	case taken:
+		return fmt.Errorf("the name %s is already taken", s.Name)
+	case !namePattern.MatchString(s.Name) || nodePattern.MatchString(s.Name) || isKeyword(s.Name):
+		return fmt.Errorf("%q cannot be a name: use a word such as victim", s.Name)
+	}
+	return nil
+}
+
+func isKeyword(word string) bool {
+	return slices.Contains(roles, word) || word == "as" || word == "within" ||
+		slices.ContainsFunc(Forms, func(f Form) bool { return slices.Contains(f.words(), word) })
+}
+
+func verbs() (all []string) {
+	for _, f := range Forms {
+		if !slices.Contains(all, f.verb()) {
+			all = append(all, f.verb())
+		}
+	}
+	return all
+}
+
+// unknownStep returns the error for words that match no form.
+func unknownStep(words []string) error {
+	var forms []string
+	for _, f := range Forms {
+		if f.verb() == words[0] {
+			forms = append(forms, strconv.Quote(string(f)))
+		}
+	}
+	if forms == nil {
+		return fmt.Errorf("there is no step %q: use %s", words[0], strings.Join(verbs(), ", "))
+	}
+	hint := ""
+	if strings.Contains(strings.Join(words, " "), ",") && words[0] != "require" {
+		hint = "; join nodes with +, as in n1+n2"
+	}
+	return fmt.Errorf("cannot read %q: write %s%s", strings.Join(words, " "), strings.Join(forms, " or "), hint)
+}

@@ -103,10 +103,10 @@ func (s *electingStore) status(_ context.Context, node cluster.Node) (systems.St
 	return systems.Status{Leader: node.Address == s.leader, Term: s.term, Applied: s.applied[node.Address]}, nil
 }
 
-func (s *electingStore) run(t *testing.T) exactreplay.Outcome {
+func (s *electingStore) run(t *testing.T, faults string) exactreplay.Outcome {
 	s.values, s.applied = map[string]string{}, map[string]uint64{}
 	s.connected = map[string]bool{}
-	p := Plan{Nodes: 3, Faults: nemesis.IsolateMinority, Rate: 30, Duration: 12 * time.Second,
+	p := Plan{Nodes: 3, Faults: faults, Rate: 30, Duration: 12 * time.Second,
 		System: &Server{SystemName: "store", Ask: queryStore, Status: s.status, Operations: []string{"read", "write"}}}
 	order := exactreplay.Order{Seed: 1, Results: t.TempDir(), Staging: t.TempDir(),
 		Conditions: exactreplay.Conditions{Epoch: exactreplay.NewEpoch(), InstantSyncs: true}}
@@ -117,14 +117,14 @@ func (s *electingStore) run(t *testing.T) exactreplay.Outcome {
 }
 
 func TestAMajorityIsTestedBeforeHealing(t *testing.T) {
-	done := new(electingStore).run(t)
+	done := new(electingStore).run(t, nemesis.IsolateMinority)
 	require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
 
 	for reason, s := range map[string]*electingStore{
 		"A connected majority acknowledged no write": {returnedNodeAbstains: true},
 		"A connected member did not catch up":        {returnedNodeLags: true},
 	} {
-		done = s.run(t)
+		done = s.run(t, nemesis.IsolateMinority)
 		require.Equal(t, record.Unavailable, done.Verdict, "%v", done.Reasons)
 		require.Contains(t, fmt.Sprint(done.Reasons), reason)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/crashpoint"
+	"coup/nemesis/script"
 )
 
 // A Condition is an unusual state of a cluster that the fault [CombinationFault] can hold together with others.
@@ -168,11 +169,14 @@ func possibleConditions(on cluster.Cluster) []Condition {
 	})
 }
 
-// A Combination records an injection of [CombinationFault]. The install event has only Requested and Round.
+// A Combination records an injection of [CombinationFault] or [ScriptFault]. The install event has only Requested,
+// Round and Script.
 type Combination struct {
 	Requested string `json:"requested"` // see ConditionSet.String; empty if the round has no steering
 	// Round is the script of the other actors and, on healing, the steps that they took. It is nil if there are none.
 	Round *Round `json:"round,omitempty"`
+	// Script is the script of a [ScriptFault], in one line.
+	Script string `json:"script,omitempty"`
 	// Actions lists all changes to the cluster. One that is not recorded as healed has lasted until the round was.
 	Actions []RoundAction `json:"actions,omitempty"`
 	// Peak is when all conditions had been caused, and none had been ended. It is 0 if the fault was healed before that.
@@ -219,7 +223,7 @@ func (c *Combination) Set() (set ConditionSet) {
 // Restarts reports whether the entry is a combination that kills and restarts a node.
 func (p Planned) Restarts() bool {
 	set, _ := ParseConditions(p.Conditions)
-	return set.has(Restarted) || p.Round.kills()
+	return set.has(Restarted) || p.Round.kills() || p.Steps().Has(script.Crash)
 }
 
 // FewerConditions returns the entry with each of its conditions removed in turn. It returns nil unless the entry

@@ -313,6 +313,9 @@ func (f Fault) As(p Planned) Fault {
 	if f.Combines() {
 		return f.combining(p)
 	}
+	if f.script != nil {
+		return f.playing(p)
+	}
 	if p.CrashHits == nil || p.CrashHits.Install == nil {
 		return f
 	}

@@ -8,6 +8,7 @@ import (
 
 	"coup/cluster"
 	"coup/internal/faultspec"
+	"coup/nemesis/script"
 )
 
 // A Fault describes one way to break a cluster: how to inject it, what it needs, and how it is documented.
@@ -16,6 +17,8 @@ type Fault struct {
 	Summary string // one-line description
 	Details string // further description, in complete sentences
 	Proof   string // describes how injection and healing are verified
+	// Steps holds the lines of a typical script of the fault. It is nil unless the fault is a built-in script.
+	Steps []string
 	// Evidence lists what a run must record for the fault. Nil means the default for its class.
 	Evidence []Evidence
 	Affects  TargetProof // what the evidence shows about the targets
@@ -77,6 +80,7 @@ type Fault struct {
 	scenario    Scenario
 
 	combination *combinationOptions // see Combines
+	script      *script.Script      // see Script
 }
 
 // Value describes the parameter of a fault, as in --faults loss=20%. The zero Value means that there is no parameter.

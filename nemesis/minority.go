@@ -2,71 +2,39 @@ package nemesis
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"coup/cluster"
-	"coup/history/membership"
-	"coup/nemesis/internal/roles"
 )
 
 // IsolateMinority is the name of the fault that tests a majority before the others return.
 const IsolateMinority = "isolate-minority"
 
-var isolateMinority = Fault{
+var isolateMinority = scriptedPartition{minorityScript(longestLag / 2), composeMinority}.on(Fault{
 	Name: IsolateMinority, Strategy: "bare majority",
 	Summary: "let a follower lag, then reconnect it and partition the largest minority that includes the leader",
 	Details: "Before the partition ends, the majority must acknowledge a write, and all of its nodes must catch up.",
-	Class:   ClassNetwork, KeepsQuorum: true, OnRequest: true, Minimum: 3, RealNodes: true,
-	Uses: []Ability{ToCut, toReportLeader, toWait}, Takes: ClaimEverything, Proof: stepProof, Patience: 2 * time.Minute,
-	Do: installMinority,
-}
+})
 
 // longestLag is shorter than the time after which systems that reconfigure themselves expel a member.
 const longestLag = 800 * time.Millisecond
 
-func installMinority(ctx context.Context, s *Scene) (Installed, Outcome) {
-	nodes := IDs(s.Cluster)
-	if !s.canTestLiveness() {
-		return nil, Skipped(errors.New("coup cannot watch the clients"))
+// minorityScript returns the script in which a follower lags for a time, which may be 0.
+func minorityScript(lag time.Duration) string {
+	partition := "partition leader+minority"
+	if lag > 0 {
+		partition = fmt.Sprintf("isolate follower as lagging; wait %v; %s; heal lagging", lag, partition)
 	}
-	if err := s.expectProgress(ctx, nodes); err != nil {
-		return nil, Skipped(fmt.Errorf("the cluster has not recovered: %w", err))
+	return fmt.Sprintf("%s; require catch-up; at %v; require write", partition, lag+silenceTime)
+}
+
+func composeMinority(ctx context.Context, s *Scene) (string, error) {
+	if !s.usesConsensus(ctx) {
+		return minorityScript(0), nil
 	}
-	model := roles.New(nodes, nil, membership.Config{Voters: nodes}, roles.Abilities{})
-	victim := aFollower(s)
-	down := model.Minority(s.Rand, s.Leader, victim[0])
-	connected := Without(nodes, down...)
-	links := Between(down, connected)
-	first, targets := links, down
-	if s.usesConsensus(ctx) {
-		first, targets = isolated(nodes, victim), victim
-	}
-	begun := time.Now()
-	partition, outcome := CutLinks(ctx, s.Cluster, targets, first)
-	if outcome.Result == ResultInstalled && targets[0] == victim[0] {
-		Pause(ctx, DrawTime(s.Rand, longestLag/4, longestLag))
-		partition.Targets, partition.Links = down, append(partition.Links, minus(links, partition.Links)...)
-		probes, err := partition.Become(ctx, links)
-		outcome.Targets, outcome.Links, outcome.Probes = down, links, probes // the cut that holds from now on
-		outcome = outcome.Unless(err)
-	}
-	if outcome.Result != ResultInstalled {
-		return partition, outcome
-	}
-	test := livenessTest{scene: s, connected: connected, grace: time.Since(begun),
-		situation: situation(down, leaderPartitioned, connected)}
-	downSince := time.Now()
-	err := test.requireProgress(ctx, nodes)
-	if err == nil {
-		err = test.requireLastingService(ctx, downSince)
-	}
-	if err != nil && !errors.Is(err, errMissed) {
-		outcome.Notes = []string{fmt.Sprintf("A test of %s did not complete: %s.", IsolateMinority, describe(err))}
-	}
-	return partition, outcome
+	return minorityScript(DrawTime(s.Rand, longestLag/4, longestLag)), nil
 }
 
 // usesConsensus reports whether the system has terms and no coordinator. The quorum of any other may shrink to the

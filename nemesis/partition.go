@@ -95,8 +95,6 @@ type Partition struct {
 	Targets []string
 	Links   []cluster.Link // all links that the fault may cut
 	Left    []cluster.Link // the links that may still be cut
-
-	afterCut func() // if not nil, Become calls it between a cut and its proof
 }
 
 // CutLinks cuts links and verifies the result with probes.
@@ -118,9 +116,6 @@ func (s *Partition) Become(ctx context.Context, want []cluster.Link) ([]cluster.
 		s.Left = append(s.Left, more...)
 		if err := s.Network.Cut(ctx, more); err != nil {
 			return nil, err
-		}
-		if s.afterCut != nil {
-			s.afterCut()
 		}
 	}
 	if err := s.Restore(ctx, minus(s.Left, want)); err != nil {

@@ -267,7 +267,7 @@ func TestFaultsWithFailpointsMustBeSelected(t *testing.T) {
 	for list, want := range map[string][]nemesis.Fault{
 		"all": slices.Concat(nemesis.All(), waiting), "disk,clock,messages": broken,
 		"all,disk,clock,messages": slices.Concat(nemesis.All(), waiting, broken),
-		"default,aimed,machine,disk,clock,messages,joint-reconfig,superseded-snapshot,corruption,rolling-upgrade,torn-join,crash-point,power-off,amnesia,unknown-members": nemesis.Every(),
+		"default,aimed,machine,disk,clock,messages,joint-reconfig,superseded-snapshot,corruption,rolling-upgrade,torn-join,crash-point,power-off,amnesia,unknown-members,script": nemesis.Every(),
 	} {
 		found, err := nemesis.Parse(list)
 		require.NoError(t, err)

@@ -7,6 +7,7 @@ import (
 
 	"coup/cluster"
 	"coup/internal/faultspec"
+	"coup/nemesis/script"
 )
 
 // These faults are also used as parts of other faults and recipes.
@@ -181,7 +182,7 @@ var faults = []Fault{
 		Summary: "kill a node, remove it and wipe its disk; it rejoins later under the same name"}),
 	changing(removeAndReadd, true, Fault{Name: "readd", Role: Role{RoleFollower, "removed"}, Minimum: 3,
 		Summary: "repeatedly remove a follower and add it back with its data"}),
-	concurrentReconfig, changeRoles, combinationOptions{}.fault(),
+	concurrentReconfig, changeRoles, combinationOptions{}.fault(), scriptFault(script.Script{}),
 
 	deletePod, evictPod, partitionControlPlane, isolatePod, killOperator,
 }

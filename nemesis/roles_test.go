@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
+	"coup/history"
 	"coup/history/membership"
 	"coup/internal/judge/proof"
 	"coup/nemesis"
@@ -243,6 +244,16 @@ func (s *roleStore) Cut(ctx context.Context, links []cluster.Link) error {
 	return err
 }
 
+// Watch implements nemesis.Watcher.
+func (s *roleStore) Watch() nemesis.Watch { return nemesis.Watch{Now: time.Since(s.began)} }
+
+// StopClients implements nemesis.WorkloadController.
+func (s *roleStore) StopClients(context.Context) (resume func()) { return func() {} }
+
+func (s *roleStore) Maintain(context.Context, history.F, string) (history.Type, error) {
+	return history.Fail, errors.ErrUnsupported
+}
+
 func (s *roleStore) ProbeWrite(string) {}
 
 func (s *roleStore) CanFlood() bool { return true }
@@ -323,8 +334,8 @@ func TestLivenessTestsPassACorrectSystem(t *testing.T) {
 						require.True(t, s.Whole())
 						require.ElementsMatch(t, before, slices.Collect(maps.Keys(s.members)))
 						require.Empty(t, proof.Examine([]nemesis.Event{
-							{ID: 1, Fault: name, Phase: nemesis.Install, Outcome: installed},
-							{ID: 1, Fault: name, Phase: nemesis.Heal, Outcome: healed},
+							{ID: 1, Fault: name, Phase: nemesis.Install, End: s.Watch().Now, Outcome: installed},
+							{ID: 1, Fault: name, Phase: nemesis.Heal, Start: s.Watch().Now, End: s.Watch().Now, Outcome: healed},
 						}, proof.Run{Members: before}))
 						if h := installed.Membership.Append(healed.Membership); h != nil {
 							require.NoError(t, h.Check())
@@ -369,6 +380,10 @@ func TestFloodLeaderMakesTheMajorityNeedTheFormerLeader(t *testing.T) {
 				installed, healed := s.inject(nemesis.FloodLeader, 1, 0)
 				require.Equal(t, "n1", s.divergent)
 				require.NotContains(t, installed.Targets, "n1")
+				first := installed.LeadUp[0]
+				require.Equal(t, []string{"n1"}, first.Install.Targets)
+				require.NotEmpty(t, first.Install.Probes)
+				require.GreaterOrEqual(t, first.Heal.Start-first.Install.End, 4*time.Second)
 				require.Empty(t, installed.Notes)
 				require.Equal(t, missed, s.missed, "%d nodes", nodes)
 				require.Equal(t, nemesis.ResultHealed, healed.Result)

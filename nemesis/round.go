@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -28,7 +29,7 @@ type round struct {
 	scene    *Scene
 	watcher  Watcher
 	nodes    []string // by rank
-	focus    string   // the target of the steering, or else the likeliest victim
+	focus    string   // the target of the steering, or else the likeliest victim; empty for a script
 	began    time.Duration
 	steering *steering // nil unless the injection has conditions
 
@@ -134,7 +135,7 @@ func (r *round) over() bool { return r.overBy(0) }
 
 // overBy is like over, but allows extra time beyond the length of the round.
 func (r *round) overBy(extra time.Duration) bool {
-	length := r.options.script.Length
+	length := cmp.Or(r.options.script, new(Round)).Length
 	return r.healing.Err() != nil || length > 0 && r.now() >= r.began+length+extra
 }
 
@@ -261,7 +262,7 @@ func (r *round) Heal(ctx context.Context) Outcome {
 		slices.SortStableFunc(r.played, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 		record.Round = &Round{Steps: r.played}
 	}
-	o.Targets = []string{r.focus}
+	o.Targets = strings.Fields(r.focus)
 	for _, a := range r.actions {
 		record.Actions = append(record.Actions, *a)
 		o.Targets = append(o.Targets, Without(a.Install.Targets, o.Targets...)...)

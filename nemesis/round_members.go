@@ -130,39 +130,48 @@ func (t *turn) remove(ctx context.Context) bool {
 		if t.hold(); m.history != nil { // a victim may have learned the members from a snapshot or from its disk
 			t.list(ctx, Without(t.nodes[1:], t.node)[0])
 		}
-		if !t.addAgain(ctx) {
+		if !t.addAgain(ctx, func() { t.announce(t.node) }) {
 			return true
 		}
 	}
-	if t.awaitMember(ctx, true) {
-		t.undo(m.action, func() Outcome { return Outcome{Result: ResultHealed, Members: &cluster.Members{Voters: m.voters}} })
-	}
+	t.confirmMember(ctx)
 	return true
 }
 
-// addAgain asks leaders to add the node of the step until one does not refuse, and reports whether there was one.
-func (t *turn) addAgain(ctx context.Context) (accepted bool) {
-	t.await(adminTimeout+t.failover(), func(w Watch) bool {
-		if leader := w.leader(0, t.node); leader != "" && !t.over() {
-			t.announce(t.node)
-			accepted = t.changeMember(ctx, membership.Add, leader) != membership.Refused
+// addAgain asks leaders to add the removed member until one does not refuse, and reports whether there was one. It
+// calls sending before each request.
+func (r *round) addAgain(ctx context.Context, sending func()) (accepted bool) {
+	r.await(adminTimeout+r.failover(), func(w Watch) bool {
+		if leader := w.leader(0, r.removal.Remove[0]); leader != "" && !r.over() {
+			sending()
+			accepted = r.changeMember(ctx, membership.Add, leader) != membership.Refused
 		}
-		return accepted || t.over() || !Pause(t.healing, ProofPause)
+		return accepted || r.over() || !Pause(r.healing, ProofPause)
 	})
 	return accepted
 }
 
-// awaitMember reports whether a leader lists the node of the step as wanted, which decides the latest request.
-func (t *turn) awaitMember(ctx context.Context, wanted bool) (listed bool) {
-	t.await(adminTimeout+t.failover(), func(w Watch) bool {
+// awaitMember reports whether a leader lists the removed member as wanted, which decides the latest request.
+func (r *round) awaitMember(ctx context.Context, wanted bool) (listed bool) {
+	r.await(adminTimeout+r.failover(), func(w Watch) bool {
 		if leader := w.leader(0, ""); leader != "" {
-			voters := t.list(ctx, leader)
-			listed = voters != nil && slices.Contains(voters, t.node) == wanted
+			voters := r.list(ctx, leader)
+			listed = voters != nil && slices.Contains(voters, r.removal.Remove[0]) == wanted
 		}
-		return listed || t.over() || !Pause(t.healing, ProofPause)
+		return listed || r.over() || !Pause(r.healing, ProofPause)
 	})
-	t.removal.undecided = t.removal.undecided && !listed
+	r.removal.undecided = r.removal.undecided && !listed
 	return listed
+}
+
+// confirmMember ends the current removal if a leader lists its member, and reports whether one does.
+func (r *round) confirmMember(ctx context.Context) bool {
+	if !r.awaitMember(ctx, true) {
+		return false
+	}
+	m := r.removal
+	r.undo(m.action, func() Outcome { return Outcome{Result: ResultHealed, Members: &cluster.Members{Voters: m.voters}} })
+	return true
 }
 
 // list returns the voters that a node lists, or nil. It checks the listing if the system promises it to be current.

@@ -95,6 +95,12 @@ func (r *round) healNetwork(ctx context.Context, healed *Outcome) error {
 	return merged(healed, r.network.partition.Heal(ctx))
 }
 
+// trapsAround returns the traps that hold the messages between a node and its peers, and the requests of clients.
+func trapsAround(s *Scene, node string) []cluster.Trap {
+	nodes := IDs(s.Cluster)
+	return resetting(holds(s, slices.Concat(eitherWay(s, node, Without(nodes, node)), requests(s, nodes))))
+}
+
 // setTraps sets traps, and waits for their effect. A cluster has only one set of traps, so only one actor may call it.
 func (r *round) setTraps(ctx context.Context, actor, node string, set []cluster.Trap) error {
 	r.traps = &trapSet{Executor: r.By, network: r.scene.Cluster.(cluster.Interceptor), set: set}

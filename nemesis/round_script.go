@@ -128,6 +128,16 @@ func (r *Round) Actors() (names []string) {
 	return names
 }
 
+// LeadUpActions returns the [Outcome.LeadUp] of an install event, with the ID of that event.
+func (e Event) LeadUpActions() []RoundAction {
+	all := slices.Clone(e.LeadUp)
+	for i := range all {
+		all[i].Install.ID = e.ID
+		all[i].Heal.ID = e.ID
+	}
+	return slices.DeleteFunc(all, func(a RoundAction) bool { return a.Heal.Result != ResultHealed })
+}
+
 // Actions returns the actions that the heal event of a round records. Their events have the ID of the round, and those
 // that no actor has undone end like the round.
 func (e Event) Actions() []RoundAction {

@@ -3,7 +3,6 @@ package nemesis
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"coup/cluster"
@@ -279,10 +278,9 @@ func (t *turn) intercept(ctx context.Context) bool {
 	if t.holding != nil && t.holding.Heal.Result != ResultHealed {
 		return false
 	}
-	s, others := t.own, Without(t.nodes, t.node)
-	traps := resetting(holds(s, slices.Concat(eitherWay(s, t.node, others), requests(s, t.nodes))))
+	traps := trapsAround(t.own, t.node)
 	if t.step.Kind == StepReset {
-		traps = clientTraps(s, cluster.LoseResponse, t.node)
+		traps = clientTraps(t.own, cluster.LoseResponse, t.node)
 	}
 	t.fail(t.setTraps(ctx, t.step.Actor, t.node, traps))
 	t.hold()
@@ -312,19 +310,31 @@ func (t *turn) wait(context.Context) bool {
 }
 
 func (t *turn) idle(ctx context.Context) bool {
-	clients, directs := t.scene.View.(WorkloadController)
-	if !directs {
-		return false
-	}
-	a, resume := t.begin(t.step.Actor, CombinationFault), clients.StopClients(ctx)
+	resume := t.suspendClients(ctx, t.step.Actor)
 	if resume == nil {
-		a.Install.Result = ResultSkipped
 		return false
 	}
 	t.hold()
-	t.undo(a, func() Outcome {
-		resume()
-		return Outcome{Result: ResultHealed}
-	})
+	resume()
 	return true
+}
+
+// suspendClients stops the clients until resume is called. It returns nil if they cannot be stopped.
+func (r *round) suspendClients(ctx context.Context, actor string) (resume func()) {
+	clients, directs := r.scene.View.(WorkloadController)
+	if !directs {
+		return nil
+	}
+	a := r.begin(actor, CombinationFault)
+	restart := clients.StopClients(ctx)
+	if restart == nil {
+		a.Install.Result = ResultSkipped
+		return nil
+	}
+	return func() {
+		r.undo(a, func() Outcome {
+			restart()
+			return Outcome{Result: ResultHealed}
+		})
+	}
 }

@@ -27,6 +27,8 @@ type Planned struct {
 	Conditions string `json:"conditions,omitempty"`
 	// Round is the script of its other actors. With one, empty Conditions mean that there are none.
 	Round *Round `json:"round,omitempty"`
+	// Script replaces the script of a [ScriptFault], unless it is empty; see Steps.
+	Script string `json:"script,omitempty"`
 	// Like, unless 0, takes the place of ID in the random choices; see Again.
 	Like int `json:"like,omitempty"`
 	// State is set by a replay that goes by the state of the cluster, and not by At and HealAt.
@@ -52,6 +54,7 @@ func Schedule(events []Event, load, workload time.Duration) ([]Planned, error) {
 				Follows: e.Follows, Brief: e.Brief, Load: e.Load, Prefer: e.Prefer, Like: e.Like})
 			if e.Combination != nil {
 				plan[len(plan)-1].Conditions, plan[len(plan)-1].Round = e.Combination.Requested, e.Combination.Round
+				plan[len(plan)-1].Script = e.Combination.Script
 			}
 			if e.CrashPoint != nil {
 				plan[len(plan)-1].CrashHits = &CrashHits{Install: e.CrashPoint}

@@ -221,6 +221,8 @@ type Fault struct {
 	// Actions holds what the actors of a round did, each as a fault with the round's ID and name. It is nil for other
 	// faults, and for a round whose end was not recorded.
 	Actions []Fault
+	// LeadUp holds the actions, in the same form, with which its injection began. They excuse nothing by themselves.
+	LeadUp []Fault
 	// Action names what such an action did: a fault, such as "split", or a maintenance operation.
 	Action string
 	// SparesLeader is set for such an action if it, and all that overlap it, left a known leader alone.

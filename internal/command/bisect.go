@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"time"
@@ -222,6 +223,10 @@ func (b *bisection) finish(t *terminal.Terminal, s bisect.Summary, cutShort erro
 		return cmp.Or(err, error(cli.ExitCode(record.Inconclusive.ExitCode())))
 	}
 	t.Printf("\n%s", s.Text())
+	if s.Script != "" {
+		t.Printf("  %-7s %s: keep it as a regression test, for --faults script=FILE\n", "script",
+			terminal.RelativePath(filepath.Join(b.Dir, bisect.ScriptFile)))
+	}
 	t.Printf("  %-7s %s report %s --bug-report DIRECTORY\n", "share", b.app.program,
 		format.Quote(terminal.RelativePath(b.Dir)))
 	if b.output != "" {
@@ -237,6 +242,8 @@ func describeTrial(c bisect.Candidate, o bisect.Outcome, powerLoss bool) string 
 		name := fmt.Sprintf("%s at %.1fs", p.Fault, p.At.Seconds())
 		if hits := len(replay.Hits(p)); hits > 1 {
 			name += fmt.Sprintf(" (%d hits)", hits)
+		} else if p.Script != "" {
+			name += " (" + format.Of(p.Steps().Size(), "step") + ")"
 		}
 		names = append(names, name)
 	}

@@ -34,6 +34,7 @@ const grammar = `--faults takes a comma-separated list of these items:
                     a fault triggered by an event; the leader waits there until the fault is
                     active. fsync=100 is the 100th fsync
   split:3           a weight from 1 to 9: three times as frequent as a fault of weight 1
+  script=FILE       a script of faults, one step a line, such as "isolate leader" or "wait 1s"
   none              no faults
 
 Settings for a single fault override those for its group. A group skips the faults that are not
@@ -223,6 +224,9 @@ func printFault(t *terminal.Terminal, f testbed.FaultInfo, where []testbed.Envir
 	}
 	t.Printf("%s  %s\n", t.Paint(terminal.Bold, name), t.Hanging(f.Does, len(name)+2))
 	line("details", f.Details)
+	for i, step := range f.Steps {
+		line([]string{"steps", ""}[min(i, 1)], step)
+	}
 	if !f.KeepsQuorum {
 		line("quorum", "may be lost, so operations are allowed to fail during this fault")
 	}

@@ -56,6 +56,13 @@ func addActions(f *record.Fault, all []nemesis.RoundAction) {
 	}
 }
 
+// addLeadUp adds the actions with which an injection began.
+func addLeadUp(f *record.Fault, install nemesis.Event) {
+	whole := record.Fault{Name: f.Name}
+	addActions(&whole, install.LeadUpActions())
+	f.LeadUp = whole.Actions
+}
+
 // mayHitLeader reports whether an action may cause a failover. Failovers that follow each other at once can keep a
 // correct cluster from serving, although it has a quorum at all times.
 func mayHitLeader(e nemesis.Event) bool {

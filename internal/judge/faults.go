@@ -66,6 +66,7 @@ func Installed(e nemesis.Event) record.Fault {
 	}
 	addCatches(&f, e)
 	addMaintenance(&f, e)
+	addLeadUp(&f, e)
 	for _, node := range e.Targets {
 		if state := e.Processes[node].State; fault.Halts && (state == "dead" || state == "paused") {
 			f.Halted = append(f.Halted, node)
@@ -89,7 +90,7 @@ func Installed(e nemesis.Event) record.Fault {
 	}
 	f.Voters = votersOf(e)
 	f.Membership, f.Isolation = e.Membership, record.Span(e.Isolation)
-	f.MayNotTakeEffect = fault.Races || fault.DiscardsUnsynced() || fault.Combines()
+	f.MayNotTakeEffect = fault.Races || fault.DiscardsUnsynced() || fault.RecordsActions()
 	f.QuorumProven, f.Connections = e.Quorum != nil, e.Connections != nil
 	if f.QuorumProven {
 		f.QuorumVoters = e.Quorum.Voters

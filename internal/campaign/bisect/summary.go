@@ -2,6 +2,7 @@ package bisect
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -36,6 +37,8 @@ type Summary struct {
 	Runs      int           `json:"runs"`       // all runs of the search
 	Run       string        `json:"run,omitempty"`
 	Repeat    string        `json:"repeat,omitempty"` // the command that replays Run
+	// Script is the text of a script file that causes the failure. It is empty unless Faults only play a script.
+	Script string `json:"script,omitempty"`
 	// Deviations are not stored with the run, because they say nothing about its failure.
 	Deviations []Deviation `json:"deviations,omitempty"`
 	// Statements are the optional kinds of SQL statements that Run uses. It is nil for other workloads.
@@ -49,7 +52,7 @@ func Summarize(f checker.Failure, recorded Candidate, r Result, own []nemesis.Fa
 		Faults: replay.Steps(r.Smallest.Faults, own, r.Smallest.PowerLoss), Failed: r.Failed, Tries: r.Tries,
 		Rounds: r.Rounds, PowerLoss: r.Smallest.PowerLoss, Suspects: replay.SuspectIDs(f), Finished: r.Finished,
 		PlainKill: r.Reproduced && recorded.PowerLoss && !r.Smallest.PowerLoss, Runs: r.Runs, Run: r.Dir,
-		Deviations: r.Deviations, Statements: r.Statements}
+		Deviations: r.Deviations, Statements: r.Statements, Script: scriptFile(f.Title, f.Signature, r.Smallest)}
 	var kept []int
 	for i, step := range s.Faults {
 		kept = append(kept, step.ID)
@@ -117,6 +120,9 @@ func (s Summary) Remarks() (remarks []string) {
 // directory.
 const summaryFile = rundir.FileMinimized
 
+// ScriptFile holds [Summary.Script] beside it.
+const ScriptFile = "minimized.script"
+
 // Save stores the summary with the run that was minimized, unless an earlier search has a better result: fewer
 // faults, or as many from a search that finished.
 func (s Summary) Save(dir string) error {
@@ -129,7 +135,10 @@ func (s Summary) Save(dir string) error {
 		return err
 	}
 	s.Run, s.Deviations = report.Within(dir, run), nil
-	return rundir.WriteJSON(filepath.Join(dir, summaryFile), s)
+	if err := rundir.WriteJSON(filepath.Join(dir, summaryFile), s); err != nil || s.Script == "" {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, ScriptFile), []byte(s.Script), 0o644)
 }
 
 // LoadSummary returns the summary that was saved with a run. The error matches fs.ErrNotExist if there is none.

@@ -41,7 +41,10 @@ func Steps(faults []nemesis.Planned, own []nemesis.Fault, powerLoss bool) []Step
 		if p.Round != nil {
 			steps = append(steps, roundSteps(p, powerLoss)...)
 		}
-		if p.Round != nil || p.Conditions != "" {
+		for _, line := range p.Steps().Lines() {
+			steps = append(steps, Step{ID: p.ID, Fault: p.Fault, Text: line})
+		}
+		if p.Round != nil || p.Conditions != "" || p.Script != "" {
 			continue
 		}
 		fault, _ := nemesis.Find(p.Fault)

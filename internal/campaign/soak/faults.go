@@ -82,7 +82,7 @@ func (s Soak) gentleFaults() (gentle []nemesis.Fault) {
 func keepsProcesses(f nemesis.Fault) bool {
 	process := f.Declared().Process
 	return (process == faultspec.ProcessUntouched || process == faultspec.ProcessPaused) &&
-		f.Class != nemesis.ClassMembership && !f.Combines()
+		f.Class != nemesis.ClassMembership && !f.RecordsActions()
 }
 
 // seed returns a window's seed.

@@ -16,6 +16,7 @@ type FaultInfo struct {
 	Groups      []string                `json:"groups"`
 	Does        string                  `json:"does"`
 	Details     string                  `json:"details,omitempty"`
+	Steps       []string                `json:"steps,omitempty"`
 	Needs       string                  `json:"needs,omitempty"`
 	Proof       string                  `json:"proof,omitempty"`
 	Takes       string                  `json:"takes,omitempty"`   // the meaning of its value
@@ -54,6 +55,7 @@ func DescribeFaults(ctx context.Context, faults []nemesis.Fault, where []Environ
 			In: map[string]FaultSupport{},
 		}
 		info.Details, info.Needs, info.Proof, info.Systems = f.Details, f.Requirements(), f.Proof, f.WorksWith()
+		info.Steps = f.Steps
 		info.Takes, info.Default = f.Value.Meaning, f.Value.Now
 		for _, e := range where {
 			err := missing[e.Name]

@@ -60,6 +60,11 @@ func Of(e record.Evidence) (all []Action) {
 		if f.Attempt == record.Skipped {
 			continue
 		}
+		for _, earlier := range f.LeadUp {
+			all = append(all, whole(earlier))
+			f.Begun = max(f.Begun, earlier.To)
+			f.CutAtTimes = nil
+		}
 		parts := slices.Concat(requests(f), leaderFailures(f, e.Observations), maintenance(f))
 		for _, part := range slices.Concat(parts, quorumTest(f, e.Observations)) {
 			part.FaultID = f.ID
@@ -94,7 +99,8 @@ func whole(f record.Fault) Action {
 			details = append(details, prefix+text)
 		}
 	}
-	if fault, _ := nemesis.Find(f.Name); fault.Combines() && !f.Custom && f.Action == "" && f.Healing == record.Unhealed {
+	fault, _ := nemesis.Find(f.Name)
+	if fault.RecordsActions() && !f.Custom && f.Action == "" && f.Healing == record.Unhealed {
 		a.Nodes = nil
 		add("", "a round, whose actions are recorded only when it ends")
 	}

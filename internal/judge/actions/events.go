@@ -42,6 +42,7 @@ func Injections(events []nemesis.Event) (all []Injection) {
 		}
 		for _, part := range whole.Heal.Actions() {
 			in := InRound(part)
+			in.Within = whole.Name
 			if part.Actor == nemesis.SteeringActor {
 				in.Former = &sum
 				in.Observed = sum.Observed
@@ -74,7 +75,7 @@ func pair(events []nemesis.Event) (all []Injection) {
 
 // InRound returns an action of a round. Those that resemble no single fault are recorded under the round's name.
 func InRound(a nemesis.RoundAction) Injection {
-	in := Injection{Within: nemesis.CombinationFault, Operation: a.Operation, Install: a.Install, Heal: a.Heal}
+	in := Injection{Operation: a.Operation, Install: a.Install, Heal: a.Heal}
 	switch e := a.Install; {
 	case a.Operation != "":
 		in.Name = a.Operation

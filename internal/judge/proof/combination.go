@@ -2,6 +2,7 @@ package proof
 
 import (
 	"slices"
+	"time"
 
 	"coup/cluster"
 	"coup/nemesis"
@@ -50,13 +51,13 @@ func (v *verifier) combined() {
 	}
 	v.discrepancies = append(v.discrepancies, peak.discrepancies...)
 	for _, a := range v.Actions() {
-		v.acted(a)
+		v.acted(a, v.installed[v.ID].Start)
 	}
 }
 
-// acted checks an action of a round like the single fault whose events it has.
-func (v *verifier) acted(a nemesis.RoundAction) {
-	if a.Install.Start < v.installed[v.ID].Start || a.Heal.End < a.Install.Start || a.Heal.End > v.End {
+// acted checks an action of a round, which began at start, like the single fault whose events it has.
+func (v *verifier) acted(a nemesis.RoundAction, start time.Duration) {
+	if a.Install.Start < start || a.Heal.End < a.Install.Start || a.Heal.End > v.End {
 		v.contradict("an action from %s to %s is outside its round", at(a.Install.Start), at(a.Heal.End))
 	}
 	if a.Install.Result != nemesis.ResultInstalled {

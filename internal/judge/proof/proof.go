@@ -174,7 +174,7 @@ func gaveUp(e nemesis.Event) bool {
 // install checks the evidence that a fault was active.
 func (v *verifier) install() {
 	fault := nemesis.Recorded(v.Event)
-	if gaveUp(v.Event) || fault.Combines() { // a combination has not done anything yet
+	if gaveUp(v.Event) || fault.RecordsActions() { // a combination has not done anything yet
 		return
 	}
 	class, wanted := fault.Class, fault.Wants()
@@ -198,6 +198,9 @@ func (v *verifier) install() {
 	v.reconfigured()
 	v.quorumChanged()
 	v.podsHit()
+	for _, a := range v.LeadUpActions() {
+		v.acted(a, v.Start)
+	}
 	for _, o := range v.Orders {
 		if o.After < o.Before || o.After == o.Before && o.What != "applied" {
 			v.contradict("%s received an admin command to change its %s, but the value is still %d", o.Node, o.What, o.After)
@@ -238,7 +241,7 @@ func (v *verifier) heal() {
 	if gaveUp(installed) {
 		return
 	}
-	if v.fault().Combines() {
+	if v.fault().RecordsActions() {
 		v.combined()
 		installed = atPeak(installed, v.Combination)
 	}

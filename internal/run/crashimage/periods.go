@@ -28,7 +28,7 @@ func Excluded(events []nemesis.Event) (periods []record.Span) {
 		}
 		f, period := nemesis.Recorded(e), record.Span{From: e.Start, To: healed(events, e.ID)}
 		switch files := nemesis.EffectOf(e).Files; {
-		case damageRule.MayDamage(files), f.Combines():
+		case damageRule.MayDamage(files), f.RecordsActions():
 			for _, d := range damages {
 				if d.Fault.ID == e.ID {
 					period.To = max(period.To, d.To)

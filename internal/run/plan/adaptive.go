@@ -52,6 +52,9 @@ func (p *Plan) adapt(r Request) error {
 		}
 	}
 	if !r.Chosen.Duration {
+		if s := r.Selection.Script(); s != nil {
+			o.Duration = max(o.Duration, o.WarmUp+s.Length())
+		}
 		o.Duration = max(o.Duration, durationFailovers*failover)
 		if _, slow := r.Cluster.(cluster.Supervised); slow {
 			o.Duration = max(o.Duration, supervisedDuration)

@@ -119,9 +119,12 @@ func (p *Plan) fitFaults(r Request) (err error) {
 	}
 	// Nobody knows in advance how long a user's command and the recovery from it will take.
 	commands := r.System.Traits().Endpoints() != nil && len(r.Selection.Faults()) > 0
-	adaptive := r.Selection.Adaptive() ||
+	scripted := r.Selection.Script() != nil
+	adaptive := r.Selection.Adaptive() || scripted ||
 		(r.Selection.OnlySearches() || r.Selection.OnlyMaintains() || commands) && r.Chosen.FixedTiming == ""
-	if option := r.Chosen.FixedTiming; adaptive && option != "" {
+	if option := r.Chosen.FixedTiming; scripted && option != "" {
+		return &systems.OptionError{Option: option, Problem: "a script times its own steps: omit --" + option}
+	} else if adaptive && option != "" {
 		return &systems.OptionError{Option: option, Problem: fmt.Sprintf(
 			"the group %s times its faults adaptively: omit --%s, or use --faults all", nemesis.Default, option)}
 	}

@@ -305,8 +305,8 @@ func (a *adaptive) Injected(l *Lane, e nemesis.Event, waited time.Duration) {
 // HealAt implements Schedule.
 func (a *adaptive) HealAt(l *Lane, now time.Duration) time.Duration {
 	confirmed := l.Active.Install.End
-	if a.combining(l) && now >= a.end() && !a.hold.Tested {
-		return now // the remaining stages would prolong the run
+	if a.combining(l) && now >= a.end() && !a.hold.Tested && a.faults[l.Active.Install.Fault].Combines() {
+		return now // the remaining stages would prolong the run; a script goes on, since it may be testing progress
 	}
 	return a.healAt(min(confirmed+a.hold.AtLeast, max(a.end(), confirmed)), now)
 }

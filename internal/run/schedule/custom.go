@@ -37,7 +37,8 @@ func CheckStrategies(strategies []strategy.Strategy, own []nemesis.Fault) error 
 // builtInFor returns the built-in strategies of a run, including those that only some runs have.
 func builtInFor(spec Spec) []strategy.Strategy {
 	return slices.Concat(builtIn, podStrategies(spec.Faults), shutdownStrategies(spec), longPartitionStrategies(spec),
-		clockStrategies(spec), maintenanceStrategies(spec), combinationStrategies(spec), pastStrategies(spec))
+		clockStrategies(spec), maintenanceStrategies(spec), combinationStrategies(spec), pastStrategies(spec),
+		scriptStrategies(spec))
 }
 
 // withBuiltIn returns the built-in strategies together with a system's own, which replace those of the same name. A

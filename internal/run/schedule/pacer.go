@@ -116,7 +116,7 @@ func (p *pacer) healAt(earliest, now time.Duration) time.Duration {
 		p.load.follow(p.lane.Active.Load, now+focusFailovers*p.failover)
 		return now + pollInterval
 	}
-	if active := p.lane.Active; p.faults[active.Install.Fault].Combines() {
+	if active := p.lane.Active; p.faults[active.Install.Fault].RecordsActions() {
 		earliest = active.Stepped // its stages decide how long it takes
 	}
 	satisfied := p.progress.writes >= p.hold.Writes && (p.tested || !p.hold.Tested)
@@ -133,7 +133,7 @@ func (p *pacer) healAt(earliest, now time.Duration) time.Duration {
 
 // combining reports whether the lane's active fault is a combination that has stages left.
 func (p *pacer) combining(l *Lane) bool {
-	return l.Active.Incomplete && p.faults[l.Active.Install.Fault].Combines()
+	return l.Active.Incomplete && p.faults[l.Active.Install.Fault].RecordsActions()
 }
 
 // Healing implements Schedule.

@@ -1,0 +1,52 @@
+package couptest
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker/record"
+)
+
+func TestAScriptShowsABugThatNeedsThreeConditions(t *testing.T) {
+	const faults = "script=isolate follower as victim; wait until 150 writes; crash victim; start victim; wait 500ms; " +
+		"heal; wait until victim caught up"
+	done := (&sharedStore{snapshotEvery: 60, seedsItself: true}).run(t, faults, 15*time.Second)
+	require.Equal(t, record.Violation, done.Verdict, "%v", done.Reasons)
+	require.Contains(t, done.Failures[0].Suspects[0].Text, "in script")
+
+	done = (&sharedStore{snapshotEvery: 60}).run(t, faults, 15*time.Second)
+	require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
+}
+
+func TestAScriptRequiresProgressBeforeItHeals(t *testing.T) {
+	const faults = "script=isolate follower as lagging; wait 500ms; isolate leader; heal lagging; require catch-up"
+	done := new(electingStore).run(t, faults)
+	require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
+
+	done = (&electingStore{returnedNodeAbstains: true}).run(t, faults)
+	require.Equal(t, record.Unavailable, done.Verdict, "%v", done.Reasons)
+	require.Contains(t, fmt.Sprint(done.Reasons), "A connected majority acknowledged no write")
+}
+
+func TestWhatAScriptLeavesInPlaceIsHealed(t *testing.T) {
+	const faults = "script=pause follower as slow; drop from leader to others; wait 200ms; resume slow; heal; " +
+		"hold leader; wait 300ms; release; stop clients; pause n1+n2; cut n3 from n1; crash n3; wait 300ms"
+	done := new(sharedStore).run(t, faults, 12*time.Second)
+	require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
+}
+
+// A script that does not reach its end must neither pass nor accuse the system.
+func TestAScriptThatCannotGoOnIsInconclusive(t *testing.T) {
+	for script, reason := range map[string]string{
+		"isolate all; wait 100ms; require write":              "no majority was connected",
+		"cut leader from follower; require write":             "no majority was connected",
+		"isolate follower as f; wait until f leads within 1s": "was elected within 1s",
+	} {
+		done := new(electingStore).run(t, "script="+script)
+		require.Equal(t, record.Inconclusive, done.Verdict, "%s: %v", script, done.Reasons)
+		require.Contains(t, fmt.Sprint(done.Reasons), reason)
+	}
+}

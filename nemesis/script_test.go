@@ -1,0 +1,70 @@
+package nemesis
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"coup/cluster"
+	"coup/nemesis/script"
+)
+
+func TestEveryFormOfStepHasAPrimitive(t *testing.T) {
+	for _, form := range script.Forms {
+		assert.NotNil(t, primitives[form].take, form)
+	}
+	assert.Len(t, primitives, len(script.Forms))
+}
+
+// A stored run must replay although the file has changed or is gone.
+func TestAScriptIsSpelledWithItsSteps(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "Mine.script")
+	require.NoError(t, os.WriteFile(path, []byte("# title\ncrash leader as old\nwait 1s\n"), 0o644))
+	faults, err := Parse("script=" + path + ":2")
+	require.NoError(t, err)
+	spelled := Spell(faults[0])
+	require.Equal(t, "script=crash leader as old; wait 1s:2", spelled)
+
+	require.NoError(t, os.Remove(path))
+	again, err := Parse(spelled)
+	require.NoError(t, err)
+	require.Equal(t, faults[0].Script(), again[0].Script())
+	require.Equal(t, "wait 1s", again[0].As(Planned{Script: "wait 1s"}).Script().String())
+}
+
+func TestTheManualShowsTheExampleScripts(t *testing.T) {
+	page, err := os.ReadFile("../docs/guides/scripts.md")
+	require.NoError(t, err)
+	paths, err := filepath.Glob("../examples/scripts/*.script")
+	require.NoError(t, err)
+	require.NotEmpty(t, paths)
+	for _, path := range paths {
+		_, err := script.Load(path)
+		require.NoError(t, err)
+		text, err := os.ReadFile(path)
+		require.NoError(t, err)
+		assert.Contains(t, string(page), string(text))
+	}
+}
+
+func TestCleanMajority(t *testing.T) {
+	nodes := []string{"a", "b", "c", "d", "e"}
+	for name, test := range map[string]struct {
+		running []string
+		cut     []cluster.Link
+		want    []string
+	}{
+		"whole":               {nodes, nil, nodes},
+		"minority apart":      {nodes, Between(nodes[:2], nodes[2:]), nodes[2:]},
+		"minority down":       {nodes[:3], Between(nodes[3:], nodes[:1]), nodes[:3]},
+		"too few run":         {nodes[:2], nil, nil},
+		"one down, two apart": {nodes[:4], Between(nodes[:2], nodes[2:]), nil},
+		"bridge":              {nodes, Between(nodes[:2], nodes[3:]), nil},
+		"one way":             {nodes, towards(nodes[1:], nodes[:1]), nil},
+	} {
+		assert.Equal(t, test.want, cleanMajority(test.running, test.cut, len(nodes)), name)
+	}
+}

@@ -103,7 +103,7 @@ func TestOutagesWithoutAFaultAreReported(t *testing.T) {
 		require.True(t, reported, "%+v", report.Checkers)
 	}
 	e.Stalls = []record.Span{{From: at(24_000), To: at(26_000)}, {From: at(50_000), To: at(52_000)}}
-	require.NotContains(t, Availability(e, Options{Failover: 2 * time.Second}).Summary, "all clients were blocked")
+	require.NotContains(t, availability(e, Options{Failover: 2 * time.Second}).Summary, "all clients were blocked")
 }
 
 // Catches a stall that is blamed on the cluster although two overlapping faults had broken its quorum, and a stall that

@@ -120,7 +120,7 @@ func canaries() []canary {
 		{"two states at an entry", record.Violation, NameStates, astray},
 		{"a key that can no longer be read", record.Unavailable, NameAvailability, silent},
 		{"a fault that was never injected", record.Inconclusive, NameCoverage, untested},
-		{"a node that starts with corrupted files", record.Violation, NameBreaches, careless},
+		{"a node that starts with corrupted files", record.Violation, nameBreaches, careless},
 		{"a dead node that responds", record.Harness, NameHarness, undead},
 	}
 }

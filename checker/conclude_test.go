@@ -333,7 +333,7 @@ func TestCanary(t *testing.T) {
 	}
 	for _, name := range []string{
 		NameLinearizability, NameLeaders, NameVotes, NameRevisions, NameStates, NameLeaseReads, NameAvailability,
-		NameCoverage, NameBreaches, NameHarness,
+		NameCoverage, nameBreaches, NameHarness,
 	} {
 		require.True(t, caught[name], "%s could find nothing any more, and nobody would notice", name)
 	}

@@ -60,7 +60,7 @@ func TestOnlyAProvenFaultThatHitCounts(t *testing.T) {
 		fault   record.Fault
 		windows int
 	}{{fault, 1}, {unproven, 0}, {missed, 0}} {
-		covered := Cover(record.Evidence{Faults: []record.Fault{c.fault}, Plan: []record.Plan{{Fault: "kill-leader", Count: 1}},
+		covered := cover(record.Evidence{Faults: []record.Fault{c.fault}, Plan: []record.Plan{{Fault: "kill-leader", Count: 1}},
 			Timeline: record.Timeline{Load: 1, Quiet: 9}}, Options{})
 		require.Equal(t, c.windows, covered.Rows[0].Windows)
 	}

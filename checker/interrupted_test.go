@@ -25,7 +25,7 @@ func TestAnInterruptedRecoveryIsAnOutageOnlyAfterTheLimit(t *testing.T) {
 		}
 		e.Observations = e.Observations[:2]
 		e.Timeline = record.Timeline{Load: e.Timeline.Load, End: at(end), Interrupted: true}
-		found := Availability(e, Options{Restart: at(c.restart)})
+		found := availability(e, Options{Restart: at(c.restart)})
 		require.Equal(t, c.want, len(found.Broken) > 0, "%v: %v", c, found)
 	}
 }

@@ -79,7 +79,7 @@ var checkers = []row{
 		func(f Findings) *record.Finding { return &f.Votes }),
 	finding(NameIndexes, func(j *checkState) {
 		if j.options.ReportsRaftState { // otherwise the nodes' indexes are not comparable
-			found := Indexes(j.evidence, j.options)
+			found := indexes(j.evidence, j.options)
 			j.findings.Indexes = &found
 		}
 	}, func(f Findings) *record.Finding { return f.Indexes }),
@@ -109,19 +109,19 @@ var checkers = []row{
 	},
 	{
 		name:     NameAvailability,
-		check:    func(_ context.Context, j *checkState) { j.findings.Availability = Availability(j.evidence, j.options) },
+		check:    func(_ context.Context, j *checkState) { j.findings.Availability = availability(j.evidence, j.options) },
 		conclude: concludeAvailability,
 		finding:  func(j checkState) *record.Finding { return &j.findings.Availability },
 	},
-	{name: NameRecipe, applies: func(j checkState) bool { return j.options.Recipe != nil }, conclude: concludeRecipe},
+	{name: nameRecipe, applies: func(j checkState) bool { return j.options.Recipe != nil }, conclude: concludeRecipe},
 	{
 		name:     NameCoverage,
-		check:    func(_ context.Context, j *checkState) { j.findings.Coverage = Cover(j.evidence, j.options) },
+		check:    func(_ context.Context, j *checkState) { j.findings.Coverage = cover(j.evidence, j.options) },
 		conclude: concludeCoverage,
 		finding:  func(j checkState) *record.Finding { return &record.Finding{Skipped: endedEarly(j.evidence)} },
 	},
 	{name: NameHarness, conclude: concludeHarness},
-	{name: NameBreaches, applies: func(j checkState) bool { return len(breaches(j.evidence.Faults)) > 0 },
+	{name: nameBreaches, applies: func(j checkState) bool { return len(breaches(j.evidence.Faults)) > 0 },
 		conclude: concludeBreaches},
 }
 

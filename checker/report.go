@@ -108,8 +108,8 @@ const (
 	NameAvailability    = "availability"
 	NameCoverage        = "coverage"
 	NameHarness         = "harness"
-	NameBreaches        = "breaches"
-	NameRecipe          = "recipe"
+	nameBreaches        = "breaches"
+	nameRecipe          = "recipe"
 	NameProcesses       = "processes"
 	NameRun             = "run"
 )

@@ -11,7 +11,7 @@ import (
 
 // This file runs single checkers with the Options of a run.
 
-// Availability checks that the cluster made progress whenever it had a healthy quorum. It reports:
+// availability checks that the cluster made progress whenever it had a healthy quorum. It reports:
 //
 //   - a period of Options.MaxGap in which the active faults left a quorum and clients sent requests, but no operation
 //     succeeded, or none of one type;
@@ -21,22 +21,11 @@ import (
 //
 // If coup itself was stalled for much of such a period, the result is unknown, because the nodes were probably stalled
 // with it.
-func Availability(evidence record.Evidence, options Options) record.Finding {
+func availability(evidence record.Evidence, options Options) record.Finding {
 	return progress.Availability(evidence, options.forProgress())
 }
 
-// Lacks returns the progress that is still required at the end of a run. before is the work before the first fault, and
-// since is the work after the last one.
-//
-// Each operation type must have worked Options.MinOps times, and each class of work once. If several nodes served a
-// type concurrently before the first fault, each of them must also serve it again. Nothing is therefore required of
-// followers that reject requests, or of individual nodes in a run with background faults, whose membership may change
-// at any time.
-func Lacks(before, since *progress.Work, nodes []string, options Options) (all []progress.Lack) {
-	return progress.Lacks(before, since, nodes, options.forProgress())
-}
-
-// Cover counts the operations during and after each fault type, and reports these coverage gaps:
+// cover counts the operations during and after each fault type, and reports these coverage gaps:
 //
 //   - Too few operations succeeded before the first fault.
 //   - A planned fault type was never verified to be active, or one of its injections could not be verified. The latter
@@ -45,7 +34,7 @@ func Lacks(before, since *progress.Work, nodes []string, options Options) (all [
 //   - Fewer than MinOps operations of some type were invoked during a fault type that leaves no quorum. This weaker
 //     rule also applies if other faults removed the quorum in all of the type's windows.
 //   - Fewer than MinOps operations of some type worked after a fault type was healed.
-func Cover(evidence record.Evidence, options Options) progress.Coverage {
+func cover(evidence record.Evidence, options Options) progress.Coverage {
 	return progress.Cover(evidence, options.forProgress())
 }
 
@@ -59,7 +48,7 @@ func Unmet(plan record.Plan, row progress.CoverageRow, options Options) bool {
 	return progress.Unmet(plan, row, options.forProgress())
 }
 
-// Indexes checks the commit and applied indexes that nodes report (invariant I8):
+// indexes checks the commit and applied indexes that nodes report (invariant I8):
 //
 //   - A node's applied index never exceeds its commit index.
 //   - A node's commit index does not decrease unless its process restarts.
@@ -67,13 +56,12 @@ func Unmet(plan record.Plan, row progress.CoverageRow, options Options) bool {
 //     has applied all acknowledged writes.
 //
 // Only raftnode reports indexes that are comparable in this way, so other systems are not checked.
-func Indexes(evidence record.Evidence, options Options) record.Finding {
+func indexes(evidence record.Evidence, options Options) record.Finding {
 	return raftstate.Indexes(evidence, options.forRaftState())
 }
 
 // Linearizability checks each register separately, which is equivalent to checking all of them together (Herlihy and
 // Wing, Locality).
-func Linearizability(ctx context.Context, evidence record.Evidence,
-	options Options) register.LinearizabilityResult {
+func Linearizability(ctx context.Context, evidence record.Evidence, options Options) register.LinearizabilityResult {
 	return register.Linearizability(ctx, evidence, options.forRegister())
 }

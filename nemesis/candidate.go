@@ -51,7 +51,7 @@ var deposedCandidate = Fault{
 		if outcome.Result != ResultInstalled {
 			return partition, outcome
 		}
-		successor := s.AwaitLeaderOtherThan(ctx, ElectionWait+cluster.TraitsOf(s.Cluster).Failover, s.Leader)
+		successor := s.AwaitLeaderOtherThan(ctx, electionWait+cluster.TraitsOf(s.Cluster).Failover, s.Leader)
 		if successor == "" {
 			outcome.Notes = []string{"deposed-candidate only partitioned the leader, because no successor was elected in time."}
 			return partition, outcome
@@ -91,7 +91,7 @@ var electNode = Fault{
 		outcome.Links, outcome.Probes = steps[0].cut, probes
 		outcome = outcome.Unless(err)
 		if err == nil {
-			s.AwaitLeaderOtherThan(ctx, ElectionWait+cluster.TraitsOf(s.Cluster).Failover, s.Leader)
+			s.AwaitLeaderOtherThan(ctx, electionWait+cluster.TraitsOf(s.Cluster).Failover, s.Leader)
 		}
 		return partition.inStages(steps, false, outcome), outcome
 	},

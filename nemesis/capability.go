@@ -57,7 +57,7 @@ var (
 	toDegrade    = requires[cluster.Degrader]("to degrade links", otherEnvironment)
 	ToGrow       = requires[cluster.Grower]("to start and remove nodes", realEnvironment)
 	ToFeed       = requires[cluster.ReadOnlyStarter]("to start read-only peers", realEnvironment)
-	ToWriteDisks = requires[cluster.DiskAccess]("to modify the files of dead nodes", realEnvironment)
+	toWriteDisks = requires[cluster.DiskAccess]("to modify the files of dead nodes", realEnvironment)
 	toUpgrade    = requires[cluster.Upgrader]("to run another binary", realEnvironment)
 	toCommand    = requires[cluster.Commander]("to run commands in nodes", realEnvironment)
 	ToHold       = requires[cluster.FailpointSetter]("to suspend nodes at an event", realEnvironment)

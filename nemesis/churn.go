@@ -79,7 +79,7 @@ func (r *shortLeaderships) depose(nodes []string, leader string) (all []cluster.
 
 // pollLeader polls for a new leader, and partitions it either immediately or after a random delay.
 func (r *shortLeaderships) pollLeader(ctx context.Context) error {
-	leader, _ := CurrentLeader(ctx, r.view)
+	leader, _ := currentLeader(ctx, r.view)
 	switch {
 	case leader == "" || slices.ContainsFunc(r.deposed, func(d deposed) bool { return d.node == leader }):
 		r.leader, r.rest = "", leaderPollInterval

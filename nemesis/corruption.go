@@ -38,7 +38,7 @@ func truncation(content []byte, rng Rand) ([]byte, string) {
 func corruptingAtRest(how Spoil, f Fault) Fault {
 	f.Effect = mayExit(faultspec.FilesModified)
 	f.Class, f.Groups, f.OnRequest, f.KeepsQuorum = ClassOther, []string{"corruption"}, true, true
-	f.Minimum, f.RealNodes, f.Uses = 3, true, []Ability{ToWriteDisks, ToKill}
+	f.Minimum, f.RealNodes, f.Uses = 3, true, []Ability{toWriteDisks, ToKill}
 	f.Evidence = []Evidence{OfDeath, OfDamage}
 	f.Details = "Before the file is corrupted, the other nodes hold every acknowledged write. The node may either " +
 		"refuse to start or keep running, but responses to clients must remain correct. Healing restores the node's files " +

@@ -356,7 +356,7 @@ func (c CrashFault) CanTrigger(t crashpoint.Trigger, on cluster.Cluster) error {
 		case traits.Formation:
 			return errors.New("its first start differs from a restart, so no command is known to resume an interrupted one")
 		}
-		return ToWriteDisks(on)
+		return toWriteDisks(on)
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func (d DiskFault) install(ctx context.Context, s *Scene) (Installed, Outcome) {
 			outcome.Failpoints, err = b.fail(ctx, s.View, grace)
 			if err == nil { // the probe may have used up the time
 				var cancel context.CancelFunc
-				ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), StartTime)
+				ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), startTime)
 				defer cancel()
 			}
 			if clock, has := s.View.(RunClock); has && err == nil && !b.intact.IsZero() {
@@ -193,7 +193,7 @@ func (b *BrokenDisk) fail(ctx context.Context, view View,
 	if prober, can := view.(ResponseProber); can {
 		prober.ProbeResponse(b.Node, failedAt, func() error { return b.lift(ctx) })
 	}
-	ctx, cancel := context.WithTimeout(ctx, StartTime)
+	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
 	// If it has exited by now, the page cache still holds what it has acknowledged since the error.
 	return output, ensureDead(ctx, b.Breaker, b.Node)
@@ -244,7 +244,7 @@ func (b *BrokenDisk) Heal(ctx context.Context) Outcome {
 	if err == nil {
 		bound := ProofTime
 		if b.Disk.Ends != "" {
-			bound = StartTime // the node reads its log before it responds
+			bound = startTime // the node reads its log before it responds
 		}
 		outcome.Failpoints, err = b.showsWithin(ctx, bound, func(now cluster.Failpoints) (err error) {
 			if now.Disk.Faults == (cluster.DiskFaults{}) && now.Disk.Counts.SyncsWaiting == 0 {
@@ -289,7 +289,7 @@ func (b Broken) showsWithin(ctx context.Context, bound time.Duration,
 
 // start starts the node unless it is running. It retries, because a node that has just died may not be restartable yet.
 func (b Broken) start(ctx context.Context) error {
-	return b.ProveWithin(ctx, StartTime, func(ctx context.Context) error { return b.Revive(ctx, b.Node) })
+	return b.ProveWithin(ctx, startTime, func(ctx context.Context) error { return b.Revive(ctx, b.Node) })
 }
 
 func (s *Scene) broken(node string) Broken {

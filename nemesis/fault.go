@@ -134,7 +134,7 @@ func (f Fault) Install(ctx context.Context, c cluster.Cluster, view View, rng Ra
 	if err := f.Check(c); err != nil {
 		return nil, Skipped(err)
 	}
-	leader, err := CurrentLeader(ctx, view)
+	leader, err := currentLeader(ctx, view)
 	if err != nil && !f.Leaderless {
 		return nil, Skipped(err)
 	}

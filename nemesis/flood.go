@@ -24,7 +24,7 @@ partition minority
 heal old
 require catch-up`
 
-var floodLeader = scriptedPartition{fmt.Sprintf(floodScript, ElectionWait), composeFlood}.on(Fault{
+var floodLeader = scriptedPartition{fmt.Sprintf(floodScript, electionWait), composeFlood}.on(Fault{
 	Name: FloodLeader, Strategy: "divergent log",
 	Summary: "partition the leader and send it hundreds of writes, then reconnect it and partition a minority of the others",
 	Details: "Its successor first gets enough writes for a snapshot. The majority, which then needs the former leader, must " +
@@ -38,5 +38,5 @@ func composeFlood(ctx context.Context, s *Scene) (string, error) {
 	if !s.usesConsensus(ctx) {
 		return "", errors.New("the nodes report no term, or depend on a coordinator")
 	}
-	return fmt.Sprintf(floodScript, ElectionWait+cluster.TraitsOf(s.Cluster).Failover), nil
+	return fmt.Sprintf(floodScript, electionWait+cluster.TraitsOf(s.Cluster).Failover), nil
 }

@@ -69,7 +69,7 @@ func (f *majorityFirst) Heal(ctx context.Context) Outcome {
 	first := f.first
 	f.first = nil
 	if len(first) > 0 && f.Each(first, func(id string) error { return f.Revive(ctx, id) }) == nil {
-		waiting, cancel := context.WithTimeout(ctx, ElectionWait)
+		waiting, cancel := context.WithTimeout(ctx, electionWait)
 		defer cancel()
 		_ = Eventually(waiting, 2*leaderPollInterval, func() error {
 			if !slices.ContainsFunc(f.view.Leaders(waiting), func(id string) bool { return slices.Contains(first, id) }) {

@@ -155,9 +155,9 @@ func replaceLeader(ctx context.Context, s *Scene, leader string, f *lateMessages
 	}
 	var successor string
 	if !traits.Leader {
-		Pause(ctx, max(traits.Failover, ElectionWait/2))
+		Pause(ctx, max(traits.Failover, electionWait/2))
 		after = leader + " was partitioned"
-	} else if successor = s.AwaitLeaderOtherThan(ctx, ElectionWait+traits.Failover, leader); successor == "" {
+	} else if successor = s.AwaitLeaderOtherThan(ctx, electionWait+traits.Failover, leader); successor == "" {
 		outcome = outcome.and(withoutEvent("no new leader was elected in time"))
 	} else {
 		Pause(ctx, commitTime)
@@ -189,7 +189,7 @@ func electAgain(ctx context.Context, s *Scene, p *Partition, candidate, leader s
 			return false, err
 		}
 	}
-	patience := ElectionWait + cluster.TraitsOf(s.Cluster).Failover
+	patience := electionWait + cluster.TraitsOf(s.Cluster).Failover
 	return s.AwaitLeaderOtherThan(ctx, patience, Without(IDs(s.Cluster), candidate)...) != "", nil
 }
 

@@ -158,7 +158,7 @@ func (t livenessTest) requireProgress(ctx context.Context, members []string) err
 		return err
 	}
 	// A system whose leader is appointed from outside may keep one that its peers cannot reach.
-	patience := ElectionWait + cluster.TraitsOf(t.scene.Cluster).Failover
+	patience := electionWait + cluster.TraitsOf(t.scene.Cluster).Failover
 	if t.scene.AwaitLeaderOtherThan(ctx, patience, Without(IDs(t.scene.Cluster), t.connected...)...) == "" {
 		// The write may have been the old leader's last.
 		if err := t.require(ctx, liveness.Write, t.scene.written(t.connected)); err != nil {

@@ -72,7 +72,7 @@ func (m Maintenance) fault(s Scenario) Fault {
 	f.Groups, f.Strategy, f.OnRequest = []string{MaintenanceGroup, m.Name}, s.Strategy(), true
 	f.Details, f.Value, f.Instant, f.Preferred, f.RealNodes = "", Value{}, false, false, true
 	f.Proof = joinReasons("the operation succeeded, and has a visible effect", f.Proof)
-	f.Patience = max(f.Patience, healTime+StartTime) + 2*(maintenanceTries+1)*m.Timeout
+	f.Patience = max(f.Patience, healTime+startTime) + 2*(maintenanceTries+1)*m.Timeout
 	f.Uses = append(slices.Clone(f.Uses), toWait, m.possible)
 	if f.Class != ClassOther {
 		f.Takes = ClaimEverything

@@ -119,7 +119,7 @@ func (r *maintainer) eligible(ctx context.Context, nodes []string) []string {
 
 // choose returns up to n eligible nodes. It waits for an election, which the previous call may have caused.
 func (r *maintainer) choose(ctx context.Context, n int) (nodes []string) {
-	ctx, cancel := context.WithTimeout(ctx, ElectionWait+cluster.TraitsOf(r.scene.Cluster).Failover)
+	ctx, cancel := context.WithTimeout(ctx, electionWait+cluster.TraitsOf(r.scene.Cluster).Failover)
 	defer cancel()
 	for nodes = r.eligible(ctx, r.order); len(nodes) == 0 && Pause(ctx, ProofPause); {
 		nodes = r.eligible(ctx, r.order)
@@ -229,7 +229,7 @@ func (r *maintainer) complete(ctx context.Context, n int) (nodes []string, took 
 
 // repeat makes two callers go through the eligible ones among the nodes, in the background, until stop is called.
 func (r *maintainer) repeat(nodes func() []string, rest time.Duration) (stop func()) {
-	ctx, stop := context.WithTimeout(r.lasting, ReconfigPatience)
+	ctx, stop := context.WithTimeout(r.lasting, reconfigPatience)
 	for caller := range 2 {
 		r.running.Go(func() {
 			for turn := caller; turn < maxRepeats && ctx.Err() == nil; turn++ {
@@ -245,7 +245,7 @@ func (r *maintainer) repeat(nodes func() []string, rest time.Duration) (stop fun
 
 // queue keeps several calls in flight on a node, in the background, until stop is called or done returns true.
 func (r *maintainer) queue(node string, done func(context.Context) bool) (stop func()) {
-	ctx, stop := context.WithTimeout(r.lasting, ReconfigPatience)
+	ctx, stop := context.WithTimeout(r.lasting, reconfigPatience)
 	for range queuedCalls {
 		r.running.Go(func() {
 			for turn := 0; turn < maxRepeats && ctx.Err() == nil && !done(ctx); turn++ {

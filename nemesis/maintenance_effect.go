@@ -48,7 +48,7 @@ func (m *Maintenance) prepare(ctx context.Context, s *Scene) *maintainer {
 	}
 	r.requireAnother()
 	Pause(ctx, maintenanceRest)
-	if leader, err := CurrentLeader(ctx, s.View); err == nil && cluster.TraitsOf(s.Cluster).Leader {
+	if leader, err := currentLeader(ctx, s.View); err == nil && cluster.TraitsOf(s.Cluster).Leader {
 		s.Leader = leader // the operation may have moved it
 	}
 	return r

@@ -63,7 +63,7 @@ const MembersProof = "a majority reports the change as committed; after healing,
 // keepsData means that removed nodes must be able to rejoin with their existing data.
 func changing(draw DrawChange, keepsData bool, f Fault) Fault {
 	f.Class, f.Groups, f.KeepsQuorum, f.RealNodes, f.Proof = ClassMembership, []string{"membership"}, true, true, MembersProof
-	f.Systems, f.Patience = "any system with a membership API", ReconfigPatience
+	f.Systems, f.Patience = "any system with a membership API", reconfigPatience
 	if keepsData {
 		f.Systems = "any system with a membership API whose removed nodes keep running"
 	}
@@ -94,11 +94,11 @@ func (s *Scene) reform(ctx context.Context, draw DrawChange) (Installed, Outcome
 // data.
 func toChangeMembers(keepsData bool) Ability {
 	return func(c cluster.Cluster) error {
-		switch a := MembershipAPI(c); {
+		switch a := membershipAPI(c); {
 		case cluster.TraitsOf(c).AdminAPI:
 		case a == nil:
 			return errNoMembershipAPI
-		case keepsData && RejoinsEmpty(a):
+		case keepsData && rejoinsEmpty(a):
 			return errRejoinsEmpty
 		}
 		return nil
@@ -109,8 +109,8 @@ var errNoMembershipAPI = errors.New("a system with a membership API: see docs/gu
 
 var errRejoinsEmpty = errors.New("a system whose removed nodes keep running and can rejoin with their data")
 
-// MembershipAPI returns the cluster's software if it implements the generic membership API, and nil otherwise.
-func MembershipAPI(c cluster.Cluster) cluster.Administered {
+// membershipAPI returns the cluster's software if it implements the generic membership API, and nil otherwise.
+func membershipAPI(c cluster.Cluster) cluster.Administered {
 	r, ok := c.(cluster.Running)
 	if !ok {
 		return nil
@@ -122,8 +122,8 @@ func MembershipAPI(c cluster.Cluster) cluster.Administered {
 	return a
 }
 
-// RejoinsEmpty reports whether a removed node exits, and can rejoin only with an empty disk.
-func RejoinsEmpty(a cluster.Administered) bool { return a.Farewell() != "" }
+// rejoinsEmpty reports whether a removed node exits, and can rejoin only with an empty disk.
+func rejoinsEmpty(a cluster.Administered) bool { return a.Farewell() != "" }
 
 // membershipFault is an active membership fault that changes one member at a time.
 type membershipFault struct {
@@ -154,19 +154,19 @@ const (
 	adminTimeout = 5 * time.Second
 	// changeTime is how long a fault may take to change the members.
 	changeTime = 30 * time.Second
-	// PendingTime is how long a command that got no response may still take effect.
-	PendingTime = 5 * time.Second
+	// pendingTime is how long a command that got no response may still take effect.
+	pendingTime = 5 * time.Second
 )
 
 func changeMembers(ctx context.Context, s *Scene, draw DrawChange) (Installed, Outcome) {
-	a := MembershipAPI(s.Cluster)
+	a := membershipAPI(s.Cluster)
 	if a == nil || len(Serving(s.View, s.Cluster)) == 0 {
 		return nil, Skipped(errors.New("no majority is left to agree on a change"))
 	}
 	r := &membershipFault{Executor: Executor{s.Cluster}, scene: s, by: a, nodes: s.Cluster.(cluster.Grower),
 		before: IDs(s.Cluster)}
 	voters := r.before
-	if RejoinsEmpty(a) {
+	if rejoinsEmpty(a) {
 		voters = Without(voters, s.Leader) // a removed leader would exit before the others learn of its removal
 	}
 	if r.Change = draw(voters, s.Leader, s.Rand); r.Again {
@@ -177,7 +177,7 @@ func changeMembers(ctx context.Context, s *Scene, draw DrawChange) (Installed, O
 	}
 	r.By, r.Rests = r.Executor, DrawRhythm(s.Rand).Downs
 	objects := ResourcesOf(TheMembership, r.Remove)
-	if r.Wipe || RejoinsEmpty(a) {
+	if r.Wipe || rejoinsEmpty(a) {
 		objects = append(objects, ResourcesOf(TheProcess, r.Remove)...)
 	}
 	if r.Add > 0 {
@@ -225,7 +225,7 @@ func (r *membershipFault) install(ctx context.Context) error {
 		if err := r.setMember(ctx, id, false); err != nil {
 			return err
 		}
-		if (r.Wipe || RejoinsEmpty(r.by)) && !r.Stay {
+		if (r.Wipe || rejoinsEmpty(r.by)) && !r.Stay {
 			if err := r.dismiss(ctx, id); err != nil {
 				return err
 			}
@@ -247,7 +247,7 @@ func (r *membershipFault) removeAndRejoin(ctx context.Context) error {
 
 // setMember adds a node if member is true and removes it otherwise, retrying until the membership shows the change.
 func (r *membershipFault) setMember(ctx context.Context, id string, member bool) error {
-	if e, can := r.Cluster.(cluster.ExitExplainer); can && !member && RejoinsEmpty(r.by) {
+	if e, can := r.Cluster.(cluster.ExitExplainer); can && !member && rejoinsEmpty(r.by) {
 		e.ExpectExit(id, r.by.Farewell()) // the node logs this message only when it is removed
 	}
 	return Eventually(ctx, ProofPause, func() error { return r.order(ctx, id, member) })
@@ -282,7 +282,7 @@ func (r *membershipFault) order(ctx context.Context, id string, member bool) err
 			r.expectListing(request)
 		}
 		if err != nil && !errors.As(err, new(*cluster.RefusedError)) {
-			r.pending = time.Now().Add(PendingTime)
+			r.pending = time.Now().Add(pendingTime)
 		}
 		return cmp.Or(err, fmt.Errorf("%s was asked to add or remove %s, but the members are still %v", node, id, r.members))
 	})

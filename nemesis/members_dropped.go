@@ -22,7 +22,7 @@ func (r *membershipFault) expectListing(request membership.Request) {
 	features := membershipFeatures(r.by)
 	provisional := request.Op == membership.Add && (!features.LinearizableList || features.Defers || features.JoinsOnStart)
 	if !provisional && time.Now().After(r.pending) {
-		r.acknowledged = &acknowledgment{request, time.Now().Add(PendingTime + cluster.TraitsOf(r.Cluster).Failover)}
+		r.acknowledged = &acknowledgment{request, time.Now().Add(pendingTime + cluster.TraitsOf(r.Cluster).Failover)}
 	}
 }
 

@@ -36,7 +36,7 @@ func (r *membershipFault) proveEffect(ctx context.Context) (test QuorumTest, err
 			further = r.addSpare
 		}
 		undo, err := further(ctx)
-		if errors.Is(err, ErrNotObservable) {
+		if errors.Is(err, errNotObservable) {
 			break // TestQuorum does what it can with the present voters
 		} else if err != nil {
 			return test, fmt.Errorf("make a further change to test the first: %w", err)
@@ -68,15 +68,15 @@ func (r *membershipFault) addSpare(ctx context.Context) (undo func(context.Conte
 
 // removeFollower removes one of the original members. Heal adds it again if undo does not.
 func (r *membershipFault) removeFollower(ctx context.Context) (undo func(context.Context) error, err error) {
-	leader, _ := CurrentLeader(ctx, r.scene.View)
+	leader, _ := currentLeader(ctx, r.scene.View)
 	// The membership may have a leader of its own, which may be unable to remove itself.
 	i := slices.IndexFunc(r.before, func(id string) bool {
 		return id != leader && id != r.lister && slices.Contains(r.members, id)
 	})
 	if i < 0 {
-		return nil, ErrNotObservable
+		return nil, errNotObservable
 	}
-	id, stops := r.before[i], RejoinsEmpty(r.by)
+	id, stops := r.before[i], rejoinsEmpty(r.by)
 	if err = r.setMember(ctx, id, false); err == nil && stops {
 		err = r.dismiss(ctx, id)
 	}

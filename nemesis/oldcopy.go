@@ -26,8 +26,8 @@ var oldCopy = Fault{
 		"rejoin with the files that it has.",
 	Effect: mayExit(faultspec.FilesModified),
 	Class:  ClassOther, Groups: []string{"corruption"}, OnRequest: true, KeepsQuorum: true, Minimum: 3, RealNodes: true,
-	Patience: 3 * StartTime, Systems: "raftnode, etcd, nats, hashicorp",
-	Uses:     []Ability{toChangeMembers(false), ToWriteDisks, ToGrow, ToStop},
+	Patience: 3 * startTime, Systems: "raftnode, etcd, nats, hashicorp",
+	Uses:     []Ability{toChangeMembers(false), toWriteDisks, ToGrow, ToStop},
 	Evidence: []Evidence{OfDeath, OfDamage, OfMembers},
 	Proof: "before the node restarts, a majority reports its removal, and its files match the copy and differ from " +
 		"their previous contents; after healing, the original membership is restored",
@@ -37,7 +37,7 @@ var oldCopy = Fault{
 			return own.OldCopy(ctx, s)
 		}
 		eligible := Serving(s.View, s.Cluster)
-		if RejoinsEmpty(MembershipAPI(s.Cluster)) {
+		if rejoinsEmpty(membershipAPI(s.Cluster)) {
 			eligible = Without(eligible, s.Leader) // a removed leader would exit before the others learn of its removal
 		}
 		node, err := s.victim(eligible, TheProcess, TheMembership)

@@ -203,7 +203,7 @@ func blockControlPlane(ctx context.Context, s *Scene) (Installed, Outcome) {
 			return err
 		}
 		// The pod may be in the middle of being replaced.
-		return m.ProveWithin(ctx, StartTime, func(ctx context.Context) error {
+		return m.ProveWithin(ctx, startTime, func(ctx context.Context) error {
 			now, err := pods.ProbeControlPlane(ctx, node)
 			outcome.ControlPlane = &ControlPlaneProof{before, now}
 			return cmp.Or(err, outcome.ControlPlane.Check(want))
@@ -237,7 +237,7 @@ var killOperator = ofPods(Fault{
 		if err != nil {
 			return nil, Skipped(err)
 		}
-		leader, err := CurrentLeader(ctx, s.View) // the preparations have taken seconds
+		leader, err := currentLeader(ctx, s.View) // the preparations have taken seconds
 		if err == nil {
 			err = Claim(s.View, Resource{TheProcess, leader})
 		}

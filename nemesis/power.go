@@ -153,7 +153,7 @@ var tornJoin = Fault{
 
 // toReplace requires the generic membership API.
 var toReplace Ability = func(c cluster.Cluster) error {
-	if MembershipAPI(c) == nil {
+	if membershipAPI(c) == nil {
 		return errors.New("a system whose members coup can change: etcd, nats or hashicorp")
 	}
 	return nil

@@ -40,8 +40,8 @@ type QuorumProof struct {
 	Probes    []cluster.Probe `json:"probes,omitempty"` // empty if no other node was running
 }
 
-// ErrNotObservable means that the effect of a membership change could not be tested. It says nothing about the system.
-var ErrNotObservable = errors.New("its effect on the quorum could not be observed")
+// errNotObservable means that the effect of a membership change could not be tested. It says nothing about the system.
+var errNotObservable = errors.New("its effect on the quorum could not be observed")
 
 // A QuorumTest is the result of TestQuorum.
 type QuorumTest struct {
@@ -58,13 +58,13 @@ type Period struct {
 // WithQuorum returns o with the results of TestQuorum. A change whose effect is not observable stays installed, but
 // does not count as tested.
 func (o Outcome) WithQuorum(test QuorumTest, err error) Outcome {
-	if o.Quorum, o.Isolation = test.Proof, test.Isolation; errors.Is(err, ErrNotObservable) {
+	if o.Quorum, o.Isolation = test.Proof, test.Isolation; errors.Is(err, errNotObservable) {
 		o.Untested, err = "changed the member list, but "+err.Error(), nil
 	}
 	return o.Unless(err)
 }
 
-func notObservable(why string) error { return fmt.Errorf("%w, because %s", ErrNotObservable, why) }
+func notObservable(why string) error { return fmt.Errorf("%w, because %s", errNotObservable, why) }
 
 const (
 	// serviceTime is how long a new configuration may take to serve, in addition to two failovers.
@@ -88,7 +88,7 @@ func decisiveQuorum(before, voters []string, leader string) []string {
 	return slices.Sorted(slices.Values(quorum))
 }
 
-// CanProveQuorum returns an error that wraps ErrNotObservable if TestQuorum cannot test a change of the voters.
+// CanProveQuorum returns an error that wraps errNotObservable if TestQuorum cannot test a change of the voters.
 func (s *Scene) CanProveQuorum(before, voters []string) error {
 	if decisiveQuorum(before, voters, "") == nil {
 		return notObservable("every majority of the new voters might also have been one without the change")
@@ -106,7 +106,7 @@ func (s *Scene) canIsolate() error {
 // joinsOnStart reports whether nodes add themselves. Such a system may also decide by itself which members hold its
 // data, so that a majority of the members need not be enough to serve.
 func (s *Scene) joinsOnStart() bool {
-	admin := MembershipAPI(s.Cluster).Administer(nil)
+	admin := membershipAPI(s.Cluster).Administer(nil)
 	defer admin.Close()
 	r, hasFeatures := admin.(cluster.Reconfigurer)
 	return hasFeatures && r.Features().JoinsOnStart
@@ -141,7 +141,7 @@ func (s *Scene) TestQuorum(ctx context.Context, before, voters []string, held *S
 			return test, fmt.Errorf("the system lists %s as a voter, but it does not respond: %w", id, err)
 		}
 	}
-	leader, _ := CurrentLeader(ctx, s.View)
+	leader, _ := currentLeader(ctx, s.View)
 	nodes := IDs(s.Cluster)
 	proof := &QuorumProof{Before: before, Voters: voters, Connected: decisiveQuorum(before, voters, leader)}
 	var err error

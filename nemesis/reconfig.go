@@ -23,20 +23,20 @@ var concurrentReconfig = Fault{
 	Class: ClassMembership, Groups: []string{"membership"}, Minimum: 3, RealNodes: true,
 	Systems: "any system with a membership API",
 	Uses:    []Ability{ToGrow, toReconfigure, ToKill, ToCut, ToFreeze, RoomForOne},
-	Takes:   ClaimEverything, Patience: ReconfigPatience,
+	Takes:   ClaimEverything, Patience: reconfigPatience,
 	Strategy: "reconfiguration",
 	Do:       installReconfiguration,
 }
 
 func toReconfigure(c cluster.Cluster) error {
-	if MembershipAPI(c) == nil {
+	if membershipAPI(c) == nil {
 		return errNoMembershipAPI
 	}
 	return nil
 }
 
-// ReconfigPatience is the Patience of the faults that prove a membership change by its effect.
-const ReconfigPatience = 2 * time.Minute
+// reconfigPatience is the Patience of the faults that prove a membership change by its effect.
+const reconfigPatience = 2 * time.Minute
 
 // A JoinWaiter is software whose new nodes must not be added as soon as they have started.
 type JoinWaiter interface {

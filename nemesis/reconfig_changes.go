@@ -84,7 +84,7 @@ func (r *reconfiguration) prepareVoters(ctx context.Context, leader string) erro
 // healthy cluster has no reason to refuse it for long. An error ends the races, since their next leader failure could
 // cure the cluster before Heal gives it the full time.
 func (r *reconfiguration) finishChange(ctx context.Context, c change, voters []string) error {
-	giveUpAt := time.Now().Add(PendingTime + changeTimeout + r.failover)
+	giveUpAt := time.Now().Add(pendingTime + changeTimeout + r.failover)
 	for {
 		failure := r.sendToVoters(ctx, c)
 		if err := r.settle(ctx); err != nil {
@@ -161,6 +161,6 @@ func (r *reconfiguration) validChanges(id, leader string) (changes []change) {
 func (r *reconfiguration) additionPending(id string) bool {
 	return r.mayStillChange() && slices.ContainsFunc(r.history.Requests, func(q membership.Request) bool {
 		return q.Member == id && q.Op.Changes() && q.Op != membership.Remove && q.Op != membership.Join &&
-			q.Result == membership.Unknown && r.now() < q.Return+2*PendingTime
+			q.Result == membership.Unknown && r.now() < q.Return+2*pendingTime
 	})
 }

@@ -58,7 +58,7 @@ type adminClients struct {
 }
 
 func newAdminClients(s *Scene) *adminClients {
-	a := &adminClients{nodes: s.Cluster, software: MembershipAPI(s.Cluster), origin: time.Now(),
+	a := &adminClients{nodes: s.Cluster, software: membershipAPI(s.Cluster), origin: time.Now(),
 		failover: cluster.TraitsOf(s.Cluster).Failover, offline: map[string]cluster.Node{},
 		removeSent: map[string]bool{}, history: membership.History{Version: membership.Version}}
 	if clock, ok := s.View.(RunClock); ok {
@@ -87,15 +87,15 @@ func (a *adminClients) now() time.Duration { return time.Since(a.origin) }
 
 // stopsWhenRemoved reports whether a removed node can rejoin only with an empty disk.
 func (a *adminClients) stopsWhenRemoved() bool {
-	return RejoinsEmpty(a.software) || a.software.AddedFirst() || a.features.JoinsOnStart
+	return rejoinsEmpty(a.software) || a.software.AddedFirst() || a.features.JoinsOnStart
 }
 
 func (a *adminClients) mayStillChange() bool { return time.Now().Before(a.pendingUntil) }
 
 // extendPending allows for a request that was queued behind a failure, which was healed at the given time.
 func (a *adminClients) extendPending(healed time.Time) {
-	if a.mayStillChange() && a.pendingUntil.Before(healed.Add(PendingTime)) {
-		a.pendingUntil = healed.Add(PendingTime)
+	if a.mayStillChange() && a.pendingUntil.Before(healed.Add(pendingTime)) {
+		a.pendingUntil = healed.Add(pendingTime)
 	}
 }
 
@@ -168,7 +168,7 @@ func (a *adminClients) send(ctx context.Context, client int, node string, change
 	admin, nodes := a.connect()
 	defer admin.Close()
 	for _, c := range changes {
-		if e, ok := a.nodes.(cluster.ExitExplainer); ok && c.op == membership.Remove && RejoinsEmpty(a.software) {
+		if e, ok := a.nodes.(cluster.ExitExplainer); ok && c.op == membership.Remove && rejoinsEmpty(a.software) {
 			e.ExpectExit(c.member, a.software.Farewell())
 		}
 	}
@@ -190,7 +190,7 @@ func (a *adminClients) send(ctx context.Context, client int, node string, change
 		}
 	}
 	if result == membership.Unknown && changes[0].op != membership.Transfer {
-		a.pendingUntil = time.Now().Add(PendingTime)
+		a.pendingUntil = time.Now().Add(pendingTime)
 	}
 	if err != nil {
 		err = cluster.NameRequest(fmt.Sprint(changes[0].op, " ", changes[0].member), node, err)

@@ -153,7 +153,7 @@ func (r *reconfiguration) removeLeader(ctx context.Context) {
 // restarts the leader with changed members, and plays one episode of role changes.
 func (r *reconfiguration) attack(ctx context.Context, begun time.Time) error {
 	for _, s := range firstRaces {
-		if r.violation != nil || time.Since(begun)+2*r.failover > ReconfigPatience/2 {
+		if r.violation != nil || time.Since(begun)+2*r.failover > reconfigPatience/2 {
 			break
 		}
 		if err := r.round(ctx, s); err != nil {
@@ -167,7 +167,7 @@ func (r *reconfiguration) attack(ctx context.Context, begun time.Time) error {
 		return err
 	}
 	// A system in which each addition needs a new process gets its episodes only from change-roles.
-	if r.violation != nil || r.stopsWhenRemoved() || !r.scene.canTestLiveness() || time.Since(begun) > ReconfigPatience/3 {
+	if r.violation != nil || r.stopsWhenRemoved() || !r.scene.canTestLiveness() || time.Since(begun) > reconfigPatience/3 {
 		return nil
 	}
 	return r.playEpisode(ctx)
@@ -228,7 +228,7 @@ func (r *reconfiguration) awaitJoinable(ctx context.Context, spares []cluster.No
 	if !waits {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, StartTime)
+	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
 	for _, spare := range spares {
 		if err := waiter.AwaitJoinable(ctx, spare); err != nil {
@@ -386,7 +386,7 @@ func (r *reconfiguration) Heal(ctx context.Context) Outcome {
 	}
 	bound := restoreRetryTime
 	if !r.restoring {
-		r.restoring, bound = true, min(restoreTime+2*r.failover, ReconfigPatience)
+		r.restoring, bound = true, min(restoreTime+2*r.failover, reconfigPatience)
 	}
 	ctx, cancel := discard.WithTimeout(context.WithoutCancel(ctx), bound)
 	defer cancel()

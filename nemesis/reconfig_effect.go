@@ -59,8 +59,8 @@ func (r *reconfiguration) replaceAtOnce(ctx context.Context, removed []string, s
 // moveTo changes one member at a time until the given nodes are the voters, and all of them run.
 func (r *reconfiguration) moveTo(ctx context.Context, voters []string) error {
 	traits := cluster.TraitsOf(r.Cluster)
-	start := max(StartTime, traits.Start) + traits.Restart(len(voters))
-	ctx, cancel := context.WithTimeout(ctx, min(start, ReconfigPatience/2)+2*r.failover)
+	start := max(startTime, traits.Start) + traits.Restart(len(voters))
+	ctx, cancel := context.WithTimeout(ctx, min(start, reconfigPatience/2)+2*r.failover)
 	defer cancel()
 	err := Eventually(ctx, ProofPause, func() error {
 		for {

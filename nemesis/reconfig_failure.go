@@ -161,18 +161,18 @@ func (r *reconfiguration) recordHealing(begun time.Duration) {
 func (r *reconfiguration) awaitLeader(ctx context.Context, former string) string {
 	if !cluster.TraitsOf(r.Cluster).Leader {
 		if former != "" {
-			Pause(ctx, ElectionWait/2+r.failover)
+			Pause(ctx, electionWait/2+r.failover)
 		}
 		if voters := Shuffled(Without(r.runningVoters(), former), r.scene.Rand); len(voters) > 0 {
 			return voters[0]
 		}
 		return ""
 	}
-	patience := ElectionWait + r.failover
+	patience := electionWait + r.failover
 	leader := r.scene.AwaitLeaderOtherThan(ctx, patience, append(r.nonMembers(), former)...)
 	if leader != "" || former != "" {
 		return leader
 	}
 	// If no member leads, a removed leader may really have stayed in office. It is then the one that has to fail.
-	return r.scene.AwaitLeaderOtherThan(ctx, StartTime)
+	return r.scene.AwaitLeaderOtherThan(ctx, startTime)
 }

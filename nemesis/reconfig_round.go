@@ -185,7 +185,7 @@ func (r *reconfiguration) awaitFollower(ctx context.Context, side []string) {
 	if !r.hasFollower(side) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, ElectionWait+r.failover)
+	ctx, cancel := context.WithTimeout(ctx, electionWait+r.failover)
 	defer cancel()
 	_ = r.scene.AwaitCaughtUp(ctx, side[1]) // the race still fails the leader
 }

@@ -47,7 +47,7 @@ func (a *adminClients) patience() time.Duration {
 	defer a.mu.Unlock()
 	since, stalled := stalledSince(&a.history)
 	if !stalled || a.stopsWhenRemoved() {
-		return ReconfigPatience
+		return reconfigPatience
 	}
 	traits := cluster.TraitsOf(a.nodes)
 	start := max(traits.Start, traits.Restart(len(a.nodes.Nodes())))

@@ -29,7 +29,7 @@ var faults = []Fault{
 	cut(inOneDirection, Fault{Name: "one-way", Role: Role{RoleLeader, "partly isolated"}, KeepsQuorum: true,
 		Summary: "block the leader's links to all or most nodes, in one direction only"}),
 	PauseLeader,
-	Killing.to(EveryNode, Fault{Name: "kill-all", Minimum: 1,
+	Killing.to(everyNode, Fault{Name: "kill-all", Minimum: 1,
 		Summary: "kill all nodes at once; they restart later",
 		Details: "If the nodes run on coup's file system, they lose unsynced data, as in a power failure. Otherwise, only " +
 			"raftnode loses unsynced data; for other systems, the kernel keeps everything that was written."}),
@@ -165,7 +165,7 @@ var faults = []Fault{
 	corruptingAtRest(truncation,
 		Fault{Name: "truncate-file", Summary: "kill one node, truncate one of its files, and restart it"}),
 	oldCopy, upgradeTo(""), tornJoin, crashPointSearch,
-	powerOff.to(EveryNode, Fault{Name: "power-off", Minimum: 1, OnRequest: true, Leaderless: true,
+	powerOff.to(everyNode, Fault{Name: "power-off", Minimum: 1, OnRequest: true, Leaderless: true,
 		Strategy: "clean shutdown",
 		Summary:  "stop all nodes with SIGTERM, and cut their power after they exit; they restart later",
 		Details:  "This fault finds programs that do not sync the data that they write during shutdown."}),

@@ -26,14 +26,14 @@ var changeRoles = Fault{
 	Class:   ClassMembership, OnRequest: true, Minimum: 3, RealNodes: true,
 	Systems: "any system with a membership API",
 	Uses:    []Ability{ToGrow, toReconfigure, toAddOnRequest, toReportLeader, ToKill, ToCut, ToFreeze, RoomForOne},
-	Takes:   ClaimEverything, Patience: ReconfigPatience,
+	Takes:   ClaimEverything, Patience: reconfigPatience,
 	Strategy: "roles",
 	Do:       installRoleChanges,
 }
 
 // toAddOnRequest excludes systems whose nodes add themselves, since a majority of their members may lack the data.
 func toAddOnRequest(c cluster.Cluster) error {
-	if MembershipAPI(c) != nil && (&Scene{Cluster: c}).joinsOnStart() {
+	if membershipAPI(c) != nil && (&Scene{Cluster: c}).joinsOnStart() {
 		return errors.New("a system with a request to add a member")
 	}
 	return nil
@@ -75,7 +75,7 @@ func requestFor(s roles.Step) request {
 
 // prepareRoles gives the cluster the members with which an episode begins, and leaves no request pending.
 func (r *reconfiguration) prepareRoles(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, ReconfigPatience/3+2*r.failover)
+	ctx, cancel := context.WithTimeout(ctx, reconfigPatience/3+2*r.failover)
 	defer cancel()
 	wantsLearner := r.scene.Rand.IntN(4) > 0 || !r.learnersKeepUp
 	seed := r.scene.Rand.IntN(1 << 30)
@@ -89,7 +89,7 @@ func (r *reconfiguration) prepareRoles(ctx context.Context) error {
 			if starting := Without(r.members(), IDs(r.Cluster)...); len(starting) > 0 {
 				return fmt.Errorf("%s has not started yet", starting[0])
 			}
-			leader, _ := CurrentLeader(ctx, r.scene.View)
+			leader, _ := currentLeader(ctx, r.scene.View)
 			step, needed := r.model().Prepare(rng, leader, wantsLearner)
 			if !needed {
 				return nil

@@ -13,7 +13,7 @@ import (
 // moveMember makes a follower return at another address, and requires that it catches up. No other node fails
 // meanwhile, because a majority that has not applied the new address cannot reach that follower.
 func (r *reconfiguration) moveMember(ctx context.Context, rng Rand) error {
-	leader, _ := CurrentLeader(ctx, r.scene.View)
+	leader, _ := currentLeader(ctx, r.scene.View)
 	step, ok := r.model().Move(rng, leader)
 	if !ok {
 		return nil

@@ -48,7 +48,7 @@ func (e *episode) interruptTransfer(ctx context.Context) error {
 
 // reinstate makes the deposed leader lead again, and requires a write.
 func (e *episode) reinstate(ctx context.Context, test livenessTest) error {
-	leader, _ := CurrentLeader(ctx, e.scene.View)
+	leader, _ := currentLeader(ctx, e.scene.View)
 	if e.deposed == "" || leader == "" || leader == e.deposed {
 		return nil
 	}

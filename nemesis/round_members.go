@@ -18,11 +18,11 @@ const minReconfiguredNodes = 4
 
 // toRemoveMember requires that a member can be removed and added again while all processes keep running.
 func toRemoveMember(c cluster.Cluster) error {
-	a := MembershipAPI(c)
+	a := membershipAPI(c)
 	if _, grows := c.(cluster.Grower); a == nil || !grows || cluster.IsSequential(c) {
 		return errNoMembershipAPI
 	}
-	if RejoinsEmpty(a) || a.AddedFirst() || membershipFeatures(a).JoinsOnStart {
+	if rejoinsEmpty(a) || a.AddedFirst() || membershipFeatures(a).JoinsOnStart {
 		return errRejoinsEmpty
 	}
 	if len(c.Nodes()) < 3 {
@@ -61,7 +61,7 @@ type removal struct {
 // beginRemoval prepares the removal of a member. It reports whether the leader has confirmed that all are present.
 func (r *round) beginRemoval(ctx context.Context, actor, leader, member string) bool {
 	s := r.scene
-	by, nodes := MembershipAPI(s.Cluster), IDs(s.Cluster)
+	by, nodes := membershipAPI(s.Cluster), IDs(s.Cluster)
 	if leader == "" || r.removal != nil && r.removal.action.Heal.Result != ResultHealed {
 		return false
 	}
@@ -216,7 +216,7 @@ func (r *round) list(ctx context.Context, node string) []string {
 func (r *round) healMembers(ctx context.Context) Outcome {
 	m := r.removal
 	if m.undecided { // the request may have been held, or queued behind a partition
-		m.undecided, m.pending = false, time.Now().Add(PendingTime)
+		m.undecided, m.pending = false, time.Now().Add(pendingTime)
 	}
 	o := m.Heal(ctx)
 	o.Processes = nil // the round reports the processes that it has killed

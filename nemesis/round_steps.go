@@ -225,7 +225,7 @@ func (t *turn) crash(ctx context.Context) bool {
 
 // awaitLeader waits until a node other than former has claimed to lead since a time, and then holds the step's change.
 func (t *turn) awaitLeader(since time.Duration, former string) {
-	if t.await(ElectionWait*2/3+t.failover(), func(w Watch) bool { return t.over() || w.leader(since, former) != "" }) {
+	if t.await(electionWait*2/3+t.failover(), func(w Watch) bool { return t.over() || w.leader(since, former) != "" }) {
 		t.announce(t.watcher.Watch().leader(since, former))
 		t.hold()
 	}

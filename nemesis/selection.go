@@ -216,7 +216,7 @@ func (s Selection) On(c cluster.Cluster) (faults []Fault, left []LeftOut, err er
 	}
 	for _, f := range s.faults {
 		err := f.Check(c)
-		if err == nil && !s.named[f.Name] && !s.members && f.Class == ClassMembership && MembershipAPI(c) != nil &&
+		if err == nil && !s.named[f.Name] && !s.members && f.Class == ClassMembership && membershipAPI(c) != nil &&
 			!cluster.TraitsOf(c).AdminAPI && f.maintenance == nil &&
 			(!s.adaptive || f.Strategy == "") {
 			err = fmt.Errorf(

@@ -24,10 +24,10 @@ type Standing struct {
 }
 
 const (
-	// StartTime is how long a node may take to start responding, or to catch up.
-	StartTime = 20 * time.Second
-	// ElectionWait is how long a fault waits for a leader, in addition to the system's failover time.
-	ElectionWait = 3 * time.Second
+	// startTime is how long a node may take to start responding, or to catch up.
+	startTime = 20 * time.Second
+	// electionWait is how long a fault waits for a leader, in addition to the system's failover time.
+	electionWait = 3 * time.Second
 	// observeTime is the timeout of one status query.
 	observeTime = time.Second
 )
@@ -55,9 +55,9 @@ func (s *Scene) statusWithLeader(ctx context.Context, node string) (Standing, er
 	return s.Status(ctx, node)
 }
 
-// AwaitResponse waits for a node to respond, for up to StartTime or the time that the system declares.
+// AwaitResponse waits for a node to respond, for up to startTime or the time that the system declares.
 func (s *Scene) AwaitResponse(ctx context.Context, node string) error {
-	ctx, cancel := context.WithTimeout(ctx, max(StartTime, cluster.TraitsOf(s.Cluster).Start))
+	ctx, cancel := context.WithTimeout(ctx, max(startTime, cluster.TraitsOf(s.Cluster).Start))
 	defer cancel()
 	return Eventually(ctx, ProofPause, func() error {
 		_, err := s.Status(ctx, node)
@@ -69,7 +69,7 @@ func (s *Scene) AwaitResponse(ctx context.Context, node string) error {
 // knew to be committed at the time of the call. Conditions that the system does not report are skipped.
 func (s *Scene) AwaitCaughtUp(ctx context.Context, node string) error {
 	t := cluster.TraitsOf(s.Cluster)
-	ctx, cancel := context.WithTimeout(ctx, max(StartTime, t.Start)+t.Failover+t.Restart(len(s.Cluster.Nodes())))
+	ctx, cancel := context.WithTimeout(ctx, max(startTime, t.Start)+t.Failover+t.Restart(len(s.Cluster.Nodes())))
 	defer cancel()
 	committed := catchup.Target(s.committed(ctx))
 	return Eventually(ctx, ProofPause, func() error {

@@ -15,7 +15,7 @@ import (
 // deposeLeader cuts all links, so that the election which follows cannot end. If the target has missed writes, it keeps
 // its links to a majority, because it must not win either.
 func (c *steering) deposeLeader() stage {
-	return stage{limit: ElectionWait + c.failover(),
+	return stage{limit: electionWait + c.failover(),
 		do: func(ctx context.Context) error {
 			c.electedAt = c.watcher.Watch()
 			ignored := ""
@@ -100,7 +100,7 @@ func (c *steering) promote() []stage {
 
 // awaitElection cuts the given links for the election, and waits until its winner has had time to commit.
 func (c *steering) awaitElection(links func() []cluster.Link) []stage {
-	return []stage{{limit: ElectionWait + c.failover(),
+	return []stage{{limit: electionWait + c.failover(),
 		do: func(ctx context.Context) error {
 			c.election, c.courts = links(), false
 			return c.cut(ctx)

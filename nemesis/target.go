@@ -7,8 +7,8 @@ import (
 	"coup/cluster"
 )
 
-// CurrentLeader returns the self-reported leader with the highest term, or ErrNoLeader.
-func CurrentLeader(ctx context.Context, view View) (string, error) {
+// currentLeader returns the self-reported leader with the highest term, or ErrNoLeader.
+func currentLeader(ctx context.Context, view View) (string, error) {
 	leaders := view.Leaders(ctx)
 	if len(leaders) == 0 {
 		return "", ErrNoLeader
@@ -18,8 +18,8 @@ func CurrentLeader(ctx context.Context, view View) (string, error) {
 
 func aFollower(s *Scene) []string { return Shuffled(s.others(), s.Rand)[:1] }
 
-// EveryNode selects all nodes as the targets of a fault.
-func EveryNode(s *Scene) []string { return IDs(s.Cluster) }
+// everyNode selects all nodes as the targets of a fault.
+func everyNode(s *Scene) []string { return IDs(s.Cluster) }
 
 // others returns all nodes except the leader.
 func (s *Scene) others() []string { return Without(IDs(s.Cluster), s.Leader) }

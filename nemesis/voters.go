@@ -79,7 +79,7 @@ func killAfterVote(ctx context.Context, s *Scene) (Installed, Outcome) {
 	f.Parts = append(f.Parts, down)
 	f.Then(func(ctx context.Context, _ *Outcome) error {
 		if len(partition.Left) > 0 { // healing may be repeated
-			s.AwaitLeaderOtherThan(ctx, ElectionWait+cluster.TraitsOf(s.Cluster).Failover, apart...)
+			s.AwaitLeaderOtherThan(ctx, electionWait+cluster.TraitsOf(s.Cluster).Failover, apart...)
 			Pause(ctx, leadTime)
 		}
 		return nil

@@ -21,7 +21,7 @@ const (
 	// Recovered means that all faults are healed and no more will be injected. The load continues only to show that
 	// each class of work succeeds.
 	Recovered
-	// BurstBegan asks the load to write as much as it can, up to BurstFactor times its rate, so that the system compacts
+	// BurstBegan asks the load to write as much as it can, up to burstFactor times its rate, so that the system compacts
 	// its log soon. BurstEnded restores the usual rate and mix. Not every load has bursts.
 	BurstBegan
 	BurstEnded
@@ -30,7 +30,7 @@ const (
 	// restores the usual load. Only the register load with readers has a focus, because they write at the successor.
 	FocusBegan
 	FocusEnded
-	// LullBegan asks the load to divide its rate by LullFactor, so that the system does not compact its log soon.
+	// LullBegan asks the load to divide its rate by lullFactor, so that the system does not compact its log soon.
 	// LullEnded and Recovered restore the usual rate. Only the register load has lulls.
 	LullBegan
 	LullEnded
@@ -42,11 +42,11 @@ const (
 	LeadersChanged
 )
 
-// BurstFactor is the rate of a load during a burst, as a multiple of Options.Rate.
-const BurstFactor = 4
+// burstFactor is the rate of a load during a burst, as a multiple of Options.Rate.
+const burstFactor = 4
 
-// LullFactor is the ratio of Options.Rate to the rate of a load during a lull.
-const LullFactor = 4
+// lullFactor is the ratio of Options.Rate to the rate of a load during a lull.
+const lullFactor = 4
 
 // Listener is a Load that adapts to events in the cluster. It is called from the goroutine that calls Next.
 type Listener interface {

@@ -77,9 +77,9 @@ func (p *pace) turn(now time.Duration, generate func(process int) Op) Next {
 	interval := time.Duration(float64(time.Second) / p.options.Rate)
 	slack := timerSlack
 	if p.burst {
-		interval, slack = interval/BurstFactor, burstSlack
+		interval, slack = interval/burstFactor, burstSlack
 	} else if p.lull {
-		interval *= LullFactor
+		interval *= lullFactor
 	}
 	// Catch up after a late call, but not after a long stall, which would cause a burst.
 	p.next = max(p.next, now-max(interval, slack)) + time.Duration(p.random.Int64N(int64(2*interval)))

@@ -94,6 +94,6 @@ func TestABurstGoesOnWhileANodeDoesNotRespond(t *testing.T) {
 			g.Completed(history.Event{Process: next.Op.Process, Type: history.OK, F: next.Op.F, Key: next.Op.Key, Time: now})
 		}
 	}
-	require.InEpsilon(t, 10*100*BurstFactor, answered, 0.1)
+	require.InEpsilon(t, 10*100*burstFactor, answered, 0.1)
 	require.Positive(t, waiting)
 }

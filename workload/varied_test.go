@@ -210,7 +210,7 @@ func TestABurstWritesAtAHigherRate(t *testing.T) {
 			changes[op.Invoke/(2*time.Second)]++
 		}
 	}
-	require.InEpsilon(t, 2*200*BurstFactor, changes[1], 0.15)
+	require.InEpsilon(t, 2*200*burstFactor, changes[1], 0.15)
 	require.InEpsilon(t, changes[0], changes[2], 0.25)
 }
 

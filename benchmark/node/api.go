@@ -11,8 +11,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// ClientPort is where a node serves its HTTP API.
-const ClientPort = "4100"
+// clientPort is where a node serves its HTTP API.
+const clientPort = "4100"
 
 // requestTimeout bounds the time for which a node works on a request whose client stays connected.
 const requestTimeout = 5 * time.Second

@@ -118,7 +118,7 @@ func (c Client) do(ctx context.Context, method, path, body string) (string, erro
 		}
 	}
 	if status == errRedirect {
-		status, text, err = c.send(ctx, method, "http://"+net.JoinHostPort(text, ClientPort)+path, body)
+		status, text, err = c.send(ctx, method, "http://"+net.JoinHostPort(text, clientPort)+path, body)
 	}
 	if network, ok := errors.AsType[*net.OpError](err); ok && network.Op == "dial" {
 		return "", fmt.Errorf("%w: %v", ErrRefused, network.Err)

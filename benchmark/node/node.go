@@ -142,7 +142,7 @@ func (n *node) serve() (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	clients, err := n.host.Listen("tcp", ":"+ClientPort)
+	clients, err := n.host.Listen("tcp", ":"+clientPort)
 	if err != nil {
 		return nil, errors.Join(err, peers.Close())
 	}

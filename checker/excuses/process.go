@@ -282,7 +282,7 @@ func (t *Timeline) tooEarly(i record.Incident) bool {
 		return false
 	}
 	skewed := slices.ContainsFunc(record.ActiveDuring(t.Faults, record.Span{From: since - reactionTime, To: i.At}),
-		func(f record.Fault) bool { return ClockError(f, i.Node) > 0 })
+		func(f record.Fault) bool { return clockError(f, i.Node) > 0 })
 	return !skewed && i.At-since < t.Limits.Leadership*9/10
 }
 
@@ -301,8 +301,8 @@ func BreaksDisk(e record.Effect) bool {
 	return e.Files == faultspec.FilesRefused || e.Files == faultspec.FilesFailedCall || e.Files == faultspec.FilesModified
 }
 
-// ClockError returns by how much a fault made a node's clock wrong. A wrong rate has no bound.
-func ClockError(f record.Fault, node string) time.Duration {
+// clockError returns by how much a fault made a node's clock wrong. A wrong rate has no bound.
+func clockError(f record.Fault, node string) time.Duration {
 	i := slices.IndexFunc(f.Clocks, func(c record.Clock) bool { return c.Node == node })
 	switch {
 	case i < 0:
@@ -313,10 +313,10 @@ func ClockError(f record.Fault, node string) time.Duration {
 	return f.Clocks[i].Jump
 }
 
-// ClockOffset is like [ClockError], but bounds the effect of a wrong rate if the record allows that. Healing need not
+// ClockOffset is like clockError, but bounds the effect of a wrong rate if the record allows that. Healing need not
 // undo a drift, and a node may compare its clock with a peer's, so all drifts until then add up.
 func (t *Timeline) ClockOffset(f record.Fault, node string) (offset time.Duration) {
-	if bound := ClockError(f, node); bound != record.Never || f.Cleared == record.Never || t.Limits.Continued {
+	if bound := clockError(f, node); bound != record.Never || f.Cleared == record.Never || t.Limits.Continued {
 		return bound
 	}
 	for _, other := range t.attempted() {
@@ -337,7 +337,7 @@ func FollowsSkew(s Symptom, f record.Fault) bool {
 	if s.BlamesClock {
 		delay = reactionTime
 	}
-	return ClockError(f, s.Node) > 0 && f.Begun <= s.At && s.At <= later(f.Cleared, delay)
+	return clockError(f, s.Node) > 0 && f.Begun <= s.At && s.At <= later(f.Cleared, delay)
 }
 
 // later adds a delay to a time that may be record.Never.

@@ -41,11 +41,11 @@ const (
 	minPerPeriod, minNoisy = 2, 4
 )
 
-// Detect returns the trend of a series. It ignores the first fifth as a warm-up, and divides the rest into periods. The
+// detect returns the trend of a series. It ignores the first fifth as a warm-up, and divides the rest into periods. The
 // level must rise from each period to the next without leveling off, and must end above the peaks of the beginning. So
 // neither noise, a step, a cache that fills nor the sawtooth of a compaction is a trend. For growth that begins late,
-// Detect applies the same test to the second half.
-func Detect(s Series, r Rule) (Rise, bool) {
+// detect applies the same test to the second half.
+func detect(s Series, r Rule) (Rise, bool) {
 	if rise, ok := r.detect(s.Buckets, s.warmUp()); ok {
 		return rise, true
 	}

@@ -28,7 +28,7 @@ func detections(metric Metric, samples int, of func(rng *rand.Rand) shape) (n in
 			}
 			s.Add(time.Duration(i)*time.Second, v)
 		}
-		if _, ok := Detect(s, metrics[metric].rule); ok {
+		if _, ok := detect(s, metrics[metric].rule); ok {
 			n++
 		}
 	}

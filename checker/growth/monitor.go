@@ -154,7 +154,7 @@ func (m *Monitor) Log() Log {
 			}
 			rule.Noisy = true // a new member has no data yet
 		}
-		if rise, ok := Detect(m.cluster[metric], rule); ok {
+		if rise, ok := detect(m.cluster[metric], rule); ok {
 			keep(Trend{Metric: metric, Rise: rise})
 		}
 	}
@@ -185,7 +185,7 @@ func (m *Monitor) withinProcess(metric Metric, rule Rule) (largest Trend, ok boo
 			break
 		}
 		compared++
-		if rise, found := Detect(l.series[metric], rule); found {
+		if rise, found := detect(l.series[metric], rule); found {
 			rising++
 			ok = ok || l.age >= longLife
 			if rise.Excess > largest.Excess {

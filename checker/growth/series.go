@@ -1,6 +1,6 @@
 // Package growth finds the measurements of a soak that keep growing, such as the memory of a node that leaks.
 //
-// A [Monitor] collects the measurements in bounded memory, and [Detect] decides whether one [Series] has a trend.
+// A [Monitor] collects the measurements in bounded memory, and detect decides whether one [Series] has a trend.
 package growth
 
 import (

@@ -144,11 +144,11 @@ var models = []Model{
 	},
 	{
 		Name: "registers", Summary: "txn of reads and writes: strictly serializable, by search",
-		does: []history.F{history.Txn}, check: unconditional(Registers), initial: initialTransaction("w"),
+		does: []history.F{history.Txn}, check: unconditional(registers), initial: initialTransaction("w"),
 	},
 	{
 		Name: "text", Summary: "read, write, append to a text: linearizable, by search",
-		does: []history.F{history.Read, history.Write, history.Append}, check: unconditional(Texts),
+		does: []history.F{history.Read, history.Write, history.Append}, check: unconditional(texts),
 		initial:    initialOperation(history.Write),
 		properties: Properties{Accumulates: true, Reads: TextValue},
 	},

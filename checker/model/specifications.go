@@ -105,9 +105,9 @@ func effectiveMicroOps(op *history.Op) (did history.Value, hasReads bool) {
 	return op.In, false
 }
 
-// Registers checks that transactions that read and write several registers are strictly serializable. This requires a
+// registers checks that transactions that read and write several registers are strictly serializable. This requires a
 // search, which may exceed its budget.
-func Registers(ops []history.Op) record.Finding {
+func registers(ops []history.Op) record.Finding {
 	return each(ops, "stores", "", func(j *objectCheck) {
 		for _, op := range j.ops {
 			did, _ := effectiveMicroOps(op)
@@ -122,9 +122,9 @@ func Registers(ops []history.Op) record.Finding {
 	})
 }
 
-// Texts checks that string registers, which also support Append, are linearizable. This requires a search, which may
+// texts checks that string registers, which also support Append, are linearizable. This requires a search, which may
 // exceed its budget.
-func Texts(ops []history.Op) record.Finding {
+func texts(ops []history.Op) record.Finding {
 	return searched("texts", specifications["text"])(ops)
 }
 

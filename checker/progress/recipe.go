@@ -85,15 +85,15 @@ func (r Recipe) late(s Step) bool {
 	return r.ElectionTimeout > 0 && s.Unavailable.Length()-s.Stalled > r.MaxOutage()
 }
 
-// LateSteps returns a sentence for each step that exceeded the bound.
-func LateSteps(r Recipe) (late []string) {
+// lateSteps returns a sentence for each step that exceeded the bound.
+func lateSteps(r Recipe) (late []string) {
 	for _, reason := range SlowSteps(r) {
 		late = append(late, reason.Text)
 	}
 	return late
 }
 
-// SlowSteps is like LateSteps, with the anomaly of each step.
+// SlowSteps is like lateSteps, with the anomaly of each step.
 func SlowSteps(r Recipe) (reasons []record.Reason) {
 	for _, s := range r.Steps {
 		if r.late(s) {
@@ -115,7 +115,7 @@ func (r Recipe) Bound() string {
 		return "No step has a downtime limit, because each one removes the leader."
 	}
 	word := "No step"
-	if late := len(LateSteps(r)); late > 0 {
+	if late := len(lateSteps(r)); late > 0 {
 		word = fmt.Sprintf("%d of %d steps", late, len(r.Steps))
 	}
 	return fmt.Sprintf("%s caused an outage longer than two election timeouts, %v.", word, r.MaxOutage())

@@ -51,7 +51,7 @@ func TestThrottlingDoesNotHideASlowStepOfARecipe(t *testing.T) {
 		return Step{Name: outage.String(), Unavailable: span, Stalled: e.Stalled(span)}
 	}
 	r := Recipe{ElectionTimeout: time.Second, Steps: []Step{step(time.Second), step(9 * time.Second)}}
-	require.Empty(t, LateSteps(r))
+	require.Empty(t, lateSteps(r))
 	require.Len(t, ExcusedSteps(e, r), 1)
 	require.Contains(t, ExcusedSteps(e, r)[0], "During 9s")
 }

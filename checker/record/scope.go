@@ -100,7 +100,7 @@ const (
 	NoteDetail   = "detail"   // it adds to the inventory of what was tested, and limits nothing
 	NoteWeakness = "weakness" // a weakness of the system that is no failure
 	NoteAdvice   = "advice"   // it says what to add to the description of the system, so that coup can test more
-	NoteWarning  = "warning"  // it may explain a failure, as a limit of coup or an ignored declaration can
+	noteWarning  = "warning"  // it may explain a failure, as a limit of coup or an ignored declaration can
 )
 
 // AddNotes is like s.Note for sentences of one kind.
@@ -116,15 +116,15 @@ func AddNotes(s *Scope, kind string, sentences ...string) {
 	}
 }
 
-// Warn adds notes of the kind NoteWarning to s.
-func Warn(s *Scope, sentences ...string) { AddNotes(s, NoteWarning, sentences...) }
+// Warn adds notes of the kind noteWarning to s.
+func Warn(s *Scope, sentences ...string) { AddNotes(s, noteWarning, sentences...) }
 
-// Warnings returns the notes of the kind NoteWarning. s may be nil.
+// Warnings returns the notes of the kind noteWarning. s may be nil.
 func Warnings(s *Scope) []string {
 	if s == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return s.NoteKinds[note] != NoteWarning })
+	return slices.DeleteFunc(slices.Clone(s.Notes), func(note string) bool { return s.NoteKinds[note] != noteWarning })
 }
 
 // CopyNotes adds the notes of another scope to s, with their kinds.

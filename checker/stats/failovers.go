@@ -25,14 +25,14 @@ type Failover struct {
 	// their acknowledgments to the last.
 	Lost     int           `json:"lost_commits"`
 	LostSpan time.Duration `json:"lost_span_ns,omitempty"`
-	// Counted says how complete Lost is: CountedAll, CountedSome or CountedNone.
+	// Counted says how complete Lost is: CountedAll, countedSome or CountedNone.
 	Counted string `json:"counted"`
 }
 
 // The values of Failover.Counted.
 const (
 	CountedAll  = "all"
-	CountedSome = "some" // a later write or a missing read may hide a loss
+	countedSome = "some" // a later write or a missing read may hide a loss
 	CountedNone = "none" // the workload's reads do not identify single changes
 )
 

@@ -108,7 +108,7 @@ func TestUncountedLosses(t *testing.T) {
 	e := twoFailovers(4900)
 	require.Equal(t, CountedNone, Failovers(e, "counter")[0].Counted)
 	e.Ops = e.Ops[:len(e.Ops)-1]
-	require.Equal(t, CountedSome, Failovers(e, "set")[0].Counted)
+	require.Equal(t, countedSome, Failovers(e, "set")[0].Counted)
 	e.Endpoints = nil
 	require.Nil(t, Failovers(e, "set"))
 }

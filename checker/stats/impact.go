@@ -142,7 +142,7 @@ func p99Latency(kinds []succeeded, from, to time.Duration) time.Duration {
 
 // A Recovery aggregates the impacts of one fault type. Median, Healed and P99 are medians over its injections.
 type Recovery struct {
-	Fault string `json:"fault"` // AllFaults in the first row
+	Fault string `json:"fault"` // allFaults in the first row
 	Count int    `json:"count"`
 	// Median and Longest summarize Impact.Recovery. They are zero if no recovery was observed.
 	Median  time.Duration `json:"median_ns,omitempty"`
@@ -151,8 +151,8 @@ type Recovery struct {
 	P99     time.Duration `json:"p99_ns,omitempty"`
 }
 
-// AllFaults names the row that aggregates all faults.
-const AllFaults = "all"
+// allFaults names the row that aggregates all faults.
+const allFaults = "all"
 
 // Recoveries returns one row for all faults, followed by one per fault type. It returns nil if there are no impacts.
 func Recoveries(impacts []Impact) (rows []Recovery) {
@@ -163,8 +163,8 @@ func Recoveries(impacts []Impact) (rows []Recovery) {
 	for _, i := range impacts {
 		kinds[i.Fault] = append(kinds[i.Fault], i)
 	}
-	names := append([]string{AllFaults}, slices.Sorted(maps.Keys(kinds))...)
-	kinds[AllFaults] = impacts
+	names := append([]string{allFaults}, slices.Sorted(maps.Keys(kinds))...)
+	kinds[allFaults] = impacts
 	for _, name := range names {
 		row := Recovery{Fault: name, Count: len(kinds[name])}
 		row.Median, row.Longest = medianAndMax(kinds[name], func(i Impact) time.Duration { return i.Recovery })

@@ -46,7 +46,7 @@ func TestRecoveryWaitsForReadsAndChanges(t *testing.T) {
 func TestRecoveriesAddUpFaults(t *testing.T) {
 	const ms = time.Millisecond
 	require.Equal(t, []Recovery{
-		{Fault: AllFaults, Count: 4, Median: 200 * ms, Longest: 900 * ms, Healed: 7 * ms, P99: 3 * ms},
+		{Fault: allFaults, Count: 4, Median: 200 * ms, Longest: 900 * ms, Healed: 7 * ms, P99: 3 * ms},
 		{Fault: "kill-leader", Count: 3, Median: 100 * ms, Longest: 200 * ms, Healed: 7 * ms, P99: 3 * ms},
 		{Fault: "split", Count: 1, Median: 900 * ms, Longest: 900 * ms},
 	}, Recoveries([]Impact{

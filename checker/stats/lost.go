@@ -21,7 +21,7 @@ type loss struct {
 func lostCommits(e record.Evidence, model string) (lost []loss, counted string) {
 	switch {
 	case model == "" || model == "register":
-		return lostWrites(e), CountedSome
+		return lostWrites(e), countedSome
 	case model == "set" || model == "log" || slices.ContainsFunc(e.Ops, appends):
 		lost, counted = lostElements(e)
 		return append(lost, lostEarlier(e.Looks)...), counted
@@ -157,7 +157,7 @@ func lostElements(e record.Evidence) (lost []loss, counted string) {
 			case r != nil && op.Return < r.op.Invoke && !r.has[element]:
 				noticed = min(noticed, r.op.Return)
 			case r == nil || e.Timeline.Final == 0 || r.op.Invoke < e.Timeline.Final:
-				counted = CountedSome
+				counted = countedSome
 			}
 		})
 		if noticed != record.Never {

@@ -9,14 +9,14 @@ import (
 	"path/filepath"
 )
 
-// MaxStartCopy is the size in bytes of the largest directory that SaveForStart copies. The copy delays a restart.
-const MaxStartCopy = 64 << 20
+// maxStartCopy is the size in bytes of the largest directory that SaveForStart copies. The copy delays a restart.
+const maxStartCopy = 64 << 20
 
 // SaveForStart sets aside a copy of the directory, in case the next start fails on it. It replaces the previous copy.
 // If the directory is too large or cannot be copied, there is no copy.
 func (f Folder) SaveForStart(ctx context.Context) {
 	sizes, err := f.Sizes(ctx)
-	if errors.Join(err, os.RemoveAll(f.startCopy())) != nil || Total(sizes) > MaxStartCopy {
+	if errors.Join(err, os.RemoveAll(f.startCopy())) != nil || Total(sizes) > maxStartCopy {
 		return
 	}
 	if cloneTree(f.startCopy(), string(f)) != nil {

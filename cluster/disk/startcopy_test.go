@@ -26,7 +26,7 @@ func TestTheCopyBeforeAStartSurvivesWhatTheStartDoes(t *testing.T) {
 	require.DirExists(t, filepath.Join(kept, "empty"))
 
 	// Beyond the limit, the copy of an earlier start must not pass for this one.
-	require.NoError(t, os.Truncate(id, MaxStartCopy+1))
+	require.NoError(t, os.Truncate(id, maxStartCopy+1))
 	dir.SaveForStart(t.Context())
 	require.ErrorIs(t, dir.KeepStartCopy(filepath.Join(t.TempDir(), "kept")), fs.ErrNotExist)
 }

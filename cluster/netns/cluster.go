@@ -70,7 +70,7 @@ type node struct {
 // called inside the run's namespaces; see Enter.
 func Start(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
 	if !Inside() {
-		return nil, ErrOutside
+		return nil, errOutside
 	}
 	if o.Nodes < 1 || o.Nodes > nodes.Most {
 		return nil, fmt.Errorf("netns: %d nodes: want 1 to %d", o.Nodes, nodes.Most)

@@ -176,5 +176,5 @@ func TestStartOutside(t *testing.T) {
 	owner = nil
 	defer func() { owner = saved }()
 	_, err := Start(t.Context(), cluster.Options{Nodes: 1})
-	require.ErrorIs(t, err, ErrOutside)
+	require.ErrorIs(t, err, errOutside)
 }

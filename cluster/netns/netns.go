@@ -16,8 +16,8 @@ import (
 	programs "coup/internal/process"
 )
 
-// ErrOutside is returned by Start in a process that was not started by Enter.
-var ErrOutside = errors.New("netns: not inside the run's namespaces")
+// errOutside is returned by Start in a process that was not started by Enter.
+var errOutside = errors.New("netns: not inside the run's namespaces")
 
 // variable is the environment variable that tells a re-executed process its purpose.
 const (

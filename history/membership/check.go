@@ -112,9 +112,9 @@ func (v *Violation) Error() string {
 	return text
 }
 
-// ErrUndecided means that the search for a linearization exceeded its budget, which is proportional to the length of
+// errUndecided means that the search for a linearization exceeded its budget, which is proportional to the length of
 // the history.
-var ErrUndecided = errors.New("the membership history has too many concurrent requests to be checked")
+var errUndecided = errors.New("the membership history has too many concurrent requests to be checked")
 
 // Check returns nil if the history is linearizable, and a *[Violation] for the first listing that shows otherwise. Any
 // other error means that the history is malformed or could not be checked. It takes time in proportion to the number

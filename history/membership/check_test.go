@@ -195,7 +195,7 @@ func TestCheckGrowsLinearly(t *testing.T) {
 
 func TestTooManyConcurrentRequestsAreUndecided(t *testing.T) {
 	h := parse(t, strings.Repeat("1-9 add d ok; 1-9 remove d ok; ", 40)+"10-11 linearizable abc")
-	require.ErrorIs(t, h.Check(), ErrUndecided)
+	require.ErrorIs(t, h.Check(), errUndecided)
 }
 
 func BenchmarkCheck(b *testing.B) {

@@ -129,7 +129,7 @@ func (s *sweep) take(e event) (bool, error) {
 		s.inFlight = append(s.inFlight, e.request)
 	}
 	if *s.budget < 0 || len(s.inFlight) > maxInFlight {
-		return false, ErrUndecided
+		return false, errUndecided
 	}
 	return len(s.candidates) > 0, nil
 }

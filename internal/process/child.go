@@ -78,7 +78,7 @@ func (c Child) Run(stopCtx, killCtx context.Context) (Result, error) {
 		if c.Signal != nil {
 			return child.Process.Signal(c.Signal)
 		}
-		return Interrupt(child.Process)
+		return interrupt(child.Process)
 	}
 	child.SysProcAttr = OwnGroup() // so that a Ctrl-C reaches it once, through stopCtx
 	endWithParent(child.SysProcAttr)

@@ -10,8 +10,8 @@ import (
 // MaxOutput is the most that coup accepts from a command whose output it uses, in bytes.
 const MaxOutput = 16 << 20
 
-// ErrTooMuchOutput reports that a command exceeded MaxOutput.
-var ErrTooMuchOutput = fmt.Errorf("its output exceeds the limit of %d MiB", MaxOutput>>20)
+// errTooMuchOutput reports that a command exceeded MaxOutput.
+var errTooMuchOutput = fmt.Errorf("its output exceeds the limit of %d MiB", MaxOutput>>20)
 
 // An Output collects what a command writes. Writes fail once the total would exceed MaxOutput.
 type Output struct {
@@ -21,14 +21,14 @@ type Output struct {
 
 func (o *Output) Write(p []byte) (int, error) {
 	if len(o.data)+len(p) > MaxOutput {
-		o.err = ErrTooMuchOutput
+		o.err = errTooMuchOutput
 		return 0, o.err
 	}
 	o.data = append(o.data, p...)
 	return len(p), nil
 }
 
-// Err returns ErrTooMuchOutput if a write has failed. The command usually dies of SIGPIPE then, so check Err before
+// Err returns errTooMuchOutput if a write has failed. The command usually dies of SIGPIPE then, so check Err before
 // its exit status.
 func (o *Output) Err() error { return o.err }
 

@@ -16,7 +16,7 @@ func TestOutputIsBounded(t *testing.T) {
 		require.Equal(t, i == 4, err != nil)
 		_, _ = tail.Write(block)
 	}
-	require.ErrorIs(t, out.Err(), ErrTooMuchOutput)
+	require.ErrorIs(t, out.Err(), errTooMuchOutput)
 	require.Len(t, tail.String(), tailSize)
 	require.True(t, strings.HasSuffix(tail.String(), "xy"))
 }

@@ -16,8 +16,8 @@ import (
 // which forwards it.
 func OwnGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
-// Interrupt asks a process that was started with OwnGroup to exit.
-func Interrupt(p *os.Process) error { return p.Signal(syscall.SIGTERM) }
+// interrupt asks a process that was started with OwnGroup to exit.
+func interrupt(p *os.Process) error { return p.Signal(syscall.SIGTERM) }
 
 // backgroundNice gives a thread about a third of the CPU time of a normal one, while both have work.
 const backgroundNice = 5

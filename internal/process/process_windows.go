@@ -15,9 +15,9 @@ func OwnGroup() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{CreationFlags: windows.CREATE_NEW_PROCESS_GROUP}
 }
 
-// Interrupt asks a process that was started with OwnGroup to exit. Such a group ignores Ctrl-C, so it sends Ctrl-Break,
+// interrupt asks a process that was started with OwnGroup to exit. Such a group ignores Ctrl-C, so it sends Ctrl-Break,
 // which Go also reports as os.Interrupt.
-func Interrupt(p *os.Process) error {
+func interrupt(p *os.Process) error {
 	return windows.GenerateConsoleCtrlEvent(windows.CTRL_BREAK_EVENT, uint32(p.Pid))
 }
 
@@ -37,7 +37,7 @@ func Time() time.Duration {
 func PeakMemory(*os.ProcessState) int64 { return 0 }
 
 // interruptGroup sends Ctrl-Break to the group of a process that was started with OwnGroup.
-func interruptGroup(p *os.Process) { _ = Interrupt(p) }
+func interruptGroup(p *os.Process) { _ = interrupt(p) }
 
 // killGroup kills only the process itself, because Windows cannot kill a group.
 func killGroup(p *os.Process) { _ = p.Kill() }

@@ -19,6 +19,6 @@ func TestReadResponseStopsAtTheLimit(t *testing.T) {
 
 	source := &io.LimitedReader{R: endless{}, N: 2 * MaxResponse}
 	_, err = ReadResponse(source)
-	require.ErrorIs(t, err, ErrResponseTooLarge)
+	require.ErrorIs(t, err, errResponseTooLarge)
 	require.Positive(t, source.N, "the rest is not read")
 }

@@ -8,19 +8,19 @@ import (
 	"strconv"
 )
 
-// Variable is the environment variable that replaces the random choice. With it, the same tests can use a fixed seed
+// variable is the environment variable that replaces the random choice. With it, the same tests can use a fixed seed
 // before a merge, and another one every night.
-const Variable = "COUP_SEED"
+const variable = "COUP_SEED"
 
-// Default returns the value of [Variable], or else a random seed that is short enough to type. It is never 0.
+// Default returns the value of variable, or else a random seed that is short enough to type. It is never 0.
 func Default() (uint64, error) {
-	text := os.Getenv(Variable)
+	text := os.Getenv(variable)
 	if text == "" {
 		return rand.Uint64N(1e9-1) + 1, nil
 	}
 	seed, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || seed == 0 {
-		return 0, fmt.Errorf("%s: %q is not a number from 1 to 2^64-1: correct it, or unset it", Variable, text)
+		return 0, fmt.Errorf("%s: %q is not a number from 1 to 2^64-1: correct it, or unset it", variable, text)
 	}
 	return seed, nil
 }

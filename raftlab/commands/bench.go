@@ -34,7 +34,7 @@ const benchFaults = "kill-leader,isolate-leader,split,one-way,pause-leader,kill-
 // returns a description of the measurement and a table of figures.
 func BenchSimulator(ctx context.Context, t *terminal.Terminal, budget time.Duration) (string, [][]string, error) {
 	t.Printf("%s  the simulator\n", t.Paint(terminal.Bold, "coup bench"))
-	TuneGC()
+	tuneGC()
 	o := sweep.Options{First: 1, Budget: budget, Shape: simulatedRun, KeepGoing: true}
 	begun := process.Time()
 	checked := sweep.Sweep(ctx, o, func(r sweep.Result) { t.Status(r.Took, SweepStatus(r)) })

@@ -106,7 +106,7 @@ func (f *shrinkFlags) run(ctx context.Context, args []string) error {
 		return cli.Usagef("--budget, --hunt and --workers must be positive")
 	}
 	t := f.host.terminal(cli.HumanOutput(f.json))
-	TuneGC()
+	tuneGC()
 	began := time.Now()
 	bounded, cancel := context.WithDeadline(ctx, began.Add(f.budget))
 	defer cancel()

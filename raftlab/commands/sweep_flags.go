@@ -30,8 +30,8 @@ type SweepFlags struct {
 	Only      string
 }
 
-// Today is the value of --first that gives all machines the same first seed, and a new one each day.
-const Today = "today"
+// today is the value of --first that gives all machines the same first seed, and a new one each day.
+const today = "today"
 
 // sweepGarbage is the soft memory limit, in bytes, near which garbage collection becomes more frequent.
 const sweepGarbage = 2 << 30
@@ -47,7 +47,7 @@ func (f *SweepFlags) ParseCounts() error {
 // ParseCountsFor is ParseCounts for any system whose clusters have at least minNodes nodes.
 func (f *SweepFlags) ParseCountsFor(minNodes int) (err error) {
 	o := &f.Options
-	if f.First == Today {
+	if f.First == today {
 		f.First = time.Now().UTC().Format("20060102") + "000000000"
 	}
 	if o.First, err = cli.ParseSeed(f.First); err != nil {
@@ -149,8 +149,8 @@ func repeatCommand(settings spec.Spec, seed uint64) string {
 	return settings.Line(spec.New().With("first", seed).With("seeds", 1).Line("coup sweep"))
 }
 
-// TuneGC makes garbage collection less frequent, unless GOGC is set. Simulations are small and short-lived.
-func TuneGC() {
+// tuneGC makes garbage collection less frequent, unless GOGC is set. Simulations are small and short-lived.
+func tuneGC() {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(800)
 		debug.SetMemoryLimit(sweepGarbage)

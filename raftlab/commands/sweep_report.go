@@ -28,8 +28,8 @@ func SweepStatus(r sweep.Result) string {
 		format.Count(r.Failed))
 }
 
-// SweepVerdict returns the verdict of a whole sweep, and the reasons if it is not a pass.
-func SweepVerdict(r sweep.Result, everything, interrupted bool) (record.Verdict, []string) {
+// sweepVerdict returns the verdict of a whole sweep, and the reasons if it is not a pass.
+func sweepVerdict(r sweep.Result, everything, interrupted bool) (record.Verdict, []string) {
 	seeds := []outcome.Outcome{outcome.Of("other seeds", record.Pass)}
 	reasons := []string{}
 	complete := true
@@ -57,8 +57,8 @@ func SweepVerdict(r sweep.Result, everything, interrupted bool) (record.Verdict,
 	return outcome.Combine(complete, seeds...).Verdict, reasons
 }
 
-// PrintSweep prints the result of a sweep. again and shrink return the commands that reproduce and minimize a seed.
-func PrintSweep(t *terminal.Terminal, r sweep.Result, verdict record.Verdict, reasons []string,
+// printSweep prints the result of a sweep. again and shrink return the commands that reproduce and minimize a seed.
+func printSweep(t *terminal.Terminal, r sweep.Result, verdict record.Verdict, reasons []string,
 	again, shrink func(uint64) string) {
 	t.Printf("  %s\n\n", SweepStatus(r))
 	t.Printf("  %s, %s and %s; --json has all counts\n", format.Of(r.Reached.Elections, "election"),
@@ -134,8 +134,8 @@ func checksOf(r sweep.Result) [][]string {
 	return rows
 }
 
-// SweepPage returns the report of a sweep in the simulator.
-func SweepPage(r sweep.Result, verdict record.Verdict, reasons []string, about rundir.Info,
+// sweepPage returns the report of a sweep in the simulator.
+func sweepPage(r sweep.Result, verdict record.Verdict, reasons []string, about rundir.Info,
 	again, shrink func(uint64) string) report.Series {
 	page := report.Series{
 		Info: about, Verdict: verdict, Ops: r.Ops, OK: r.OK, Notes: reasons[len(r.Failures):], Repeat: about.Repeat(),

@@ -52,11 +52,11 @@ func (s Sweep) Run(ctx context.Context, progress func(sweep.Result)) (SweepRepor
 	if err := checker.Canary(); err != nil {
 		return r, fmt.Errorf("the checkers failed their self-test: %w", err)
 	}
-	TuneGC()
+	tuneGC()
 	failure := r.write(s.About(), s.Results)
 	r.Result = sweep.Sweep(ctx, s.Options, progress)
 	// A single shard need not reach every required event, since other shards may.
-	r.Verdict, r.Reasons = SweepVerdict(r.Result, s.Everything && s.Shard == nil, ctx.Err() != nil)
+	r.Verdict, r.Reasons = sweepVerdict(r.Result, s.Everything && s.Shard == nil, ctx.Err() != nil)
 	if s.Shard != nil {
 		text, err := json.Marshal(r.Result)
 		s.Shard.Sweep, s.Shard.Ended = text, r.Runs == s.Shard.Seeds
@@ -97,7 +97,7 @@ func MergeSweeps(all []shard.Record, lost []string, results, suffix string) (Swe
 		again:  func(seed uint64) string { return repeatCommand(settings, seed) },
 		shrink: func(seed uint64) string { return shrinkCommand(settings, seed) }}
 	r.addSuffix(suffix)
-	verdict, reasons := SweepVerdict(r.Result, shard.AllFaults(all), false)
+	verdict, reasons := sweepVerdict(r.Result, shard.AllFaults(all), false)
 	r.Verdict, r.Reasons = shard.Verdict(all, verdict), append(reasons, lost...)
 	about := series.Info("sim", r.First, all[0].Began, map[string]any{"faults": []string{"as in the shards"},
 		"repeat": spec.Parse(all[0].Command).Line("coup sweep") + suffix})
@@ -122,7 +122,7 @@ func (r *SweepReport) write(about rundir.Info, results string) (err error) {
 		r.dir, err = rundir.MakeDirectory(filepath.Join(results, "runs", "sweep"), time.Now())
 	}
 	if err == nil {
-		err = SweepPage(r.Result, r.Verdict, r.Reasons, about, r.again, r.shrink).Write(r.dir)
+		err = sweepPage(r.Result, r.Verdict, r.Reasons, about, r.again, r.shrink).Write(r.dir)
 	}
 	if err != nil {
 		r.dir = ""
@@ -135,7 +135,7 @@ func (r *SweepReport) write(about rundir.Info, results string) (err error) {
 // Finish prints the report, and returns its exit code.
 func (r SweepReport) Finish(t *terminal.Terminal, asJSON bool) error {
 	if !asJSON {
-		PrintSweep(t, r.Result, r.Verdict, r.Reasons, r.again, r.shrink)
+		printSweep(t, r.Result, r.Verdict, r.Reasons, r.again, r.shrink)
 		if r.dir != "" {
 			t.Printf("\n  report  %s\n", terminal.RelativePath(report.Page(r.dir)))
 		}

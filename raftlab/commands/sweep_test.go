@@ -34,7 +34,7 @@ func TestJudgeSweep(t *testing.T) {
 		{"a promise broken", sweep.Result{Runs: 10, Failed: 2, Failures: []sweep.Failure{stuck, broken}}, true,
 			false, record.Violation},
 	} {
-		verdict, reasons := SweepVerdict(c.result, c.everything, c.interrupted)
+		verdict, reasons := sweepVerdict(c.result, c.everything, c.interrupted)
 		require.Equal(t, c.want, verdict, c.name)
 		require.Equal(t, c.want == record.Pass, len(reasons) == 0, c.name)
 	}
@@ -47,13 +47,13 @@ func TestAFindingEndsWithWhatToDo(t *testing.T) {
 	f := SweepFlags{Options: sweep.Options{Ops: sweep.DefaultOps}, Nodes: "3-7", FaultList: "all"}
 	result := sweep.Result{Runs: 10, Failed: 1, Failures: []sweep.Failure{{Seed: 5, Verdict: record.Violation,
 		Check: "I4", Text: "Two leaders.", Run: "coup run"}}}
-	verdict, reasons := SweepVerdict(result, true, false)
-	PrintSweep(shown, result, verdict, reasons, f.RepeatCommand, f.ShrinkCommand)
+	verdict, reasons := sweepVerdict(result, true, false)
+	printSweep(shown, result, verdict, reasons, f.RepeatCommand, f.ShrinkCommand)
 	require.True(t, strings.HasSuffix(said.String(), "scenario:\n  "+"coup shrink --seed 5"+"\n"), said.String())
 	require.Less(t, strings.Count(said.String(), "\n"), 15, said.String())
 	const headline = "A node that lacked committed entries took part in an election (I4)"
 	require.Contains(t, said.String(), "VIOLATION  "+headline)
-	page := SweepPage(result, verdict, reasons, rundir.Info{}, f.RepeatCommand, f.ShrinkCommand)
+	page := sweepPage(result, verdict, reasons, rundir.Info{}, f.RepeatCommand, f.ShrinkCommand)
 	require.Equal(t, headline, page.Answers.Headline)
 }
 

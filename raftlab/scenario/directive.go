@@ -58,7 +58,7 @@ func doHelp(_ *Session, p *parser) (string, error) {
 	if p.more() {
 		topic = p.word("a topic")
 	}
-	text, ok := Help(topic)
+	text, ok := help(topic)
 	if !ok {
 		p.at--
 		p.wanted("a verb, a command or a topic", helpTopics()...)

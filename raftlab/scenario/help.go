@@ -30,8 +30,8 @@ func helpTopics() (names []string) {
 	return append(append(names, verbNames()...), directiveNames()...)
 }
 
-// Help returns the help text for a verb, a directive or a topic. For the empty topic it returns an overview.
-func Help(topic string) (text string, ok bool) {
+// help returns the help text for a verb, a directive or a topic. For the empty topic it returns an overview.
+func help(topic string) (text string, ok bool) {
 	if topic == "" {
 		return helpOverview(), true
 	}

@@ -367,7 +367,7 @@ func TestWhatIsCompletedIsTaken(t *testing.T) {
 	s := session(t, elected...)
 	_, verbs := s.Complete("")
 	for _, v := range verbs {
-		_, ok := Help(v)
+		_, ok := help(v)
 		require.True(t, ok, v)
 		_, next := s.Complete(v + " ")
 		for _, w := range next {
@@ -389,7 +389,7 @@ func TestCommandsAreNoVerbs(t *testing.T) {
 		require.Nil(t, find(name), name)
 	}
 	for _, topic := range append(helpTopics(), "") {
-		text, ok := Help(topic)
+		text, ok := help(topic)
 		require.True(t, ok, topic)
 		require.NotEmpty(t, text)
 	}

@@ -14,7 +14,7 @@ const Short = 15
 
 // draw searches for a shorter failing scenario by moving lines or replacing them with random ones. It reports whether
 // it found one.
-func (s *Shrinker) draw() bool {
+func (s *shrinker) draw() bool {
 	if len(s.lines) <= Short || len(s.lines) > 200 {
 		return false
 	}
@@ -40,7 +40,7 @@ func (s *Shrinker) draw() bool {
 }
 
 // variant returns a random mutation of lines that is no longer than the original.
-func (s *Shrinker) variant(lines []string) []string {
+func (s *shrinker) variant(lines []string) []string {
 	d := s.draws
 	v := slices.Clone(lines)
 	for range 1 + d.IntN(3) {
@@ -68,7 +68,7 @@ func (s *Shrinker) variant(lines []string) []string {
 }
 
 // line returns a random scenario line.
-func (s *Shrinker) line(lines []string) string {
+func (s *shrinker) line(lines []string) string {
 	d := s.draws
 	n := nodes(lines)
 	node := func() string { return strconv.Itoa(d.IntN(n)) }

@@ -9,7 +9,7 @@ import (
 
 // smallerCluster removes nodes from the cluster. It tries pairs first, since removing two nodes reduces the quorum by
 // one, and then single nodes.
-func (s *Shrinker) smallerCluster() {
+func (s *shrinker) smallerCluster() {
 	for again := true; again && s.more(); {
 		var candidates [][]string
 		n := nodes(s.lines)
@@ -30,7 +30,7 @@ func (s *Shrinker) smallerCluster() {
 var windows = []int{24, 16, 12, 8, 6, 5, 4, 3, 2}
 
 // rewrite replaces ranges of lines with fewer, more general lines.
-func (s *Shrinker) rewrite() {
+func (s *shrinker) rewrite() {
 	if len(s.lines) > 400 {
 		return
 	}
@@ -57,7 +57,7 @@ func (s *Shrinker) rewrite() {
 }
 
 // instead returns candidate replacements for a range of lines.
-func (s *Shrinker) instead(window []string) (all [][]string) {
+func (s *shrinker) instead(window []string) (all [][]string) {
 	named, kinds, ticks := []int{}, []string{}, map[int]int{}
 	for _, line := range window {
 		for _, n := range nodesOf(line) {
@@ -144,7 +144,7 @@ func groupsOf(named []int, n int) (groups []string) {
 }
 
 // join merges pairs of similar lines, trying the merged line at the position of each.
-func (s *Shrinker) join() (joined bool) {
+func (s *shrinker) join() (joined bool) {
 	for again := true; again && s.more(); {
 		var candidates [][]string
 		for i := 1; i < len(s.lines); i++ {
@@ -210,7 +210,7 @@ func number(word string) int {
 }
 
 // settings removes unneeded cluster settings, including the seed.
-func (s *Shrinker) settings() {
+func (s *shrinker) settings() {
 	for again := true; again && s.more(); {
 		before, with, _ := strings.Cut(s.lines[0], " with ")
 		with, on, pebble := strings.Cut(with, " on ")
@@ -239,7 +239,7 @@ func (s *Shrinker) settings() {
 
 // polish makes the result more readable without changing its length. It simplifies statements, shortens keys and
 // values, and numbers the nodes in order of appearance.
-func (s *Shrinker) polish() {
+func (s *shrinker) polish() {
 	if len(s.lines) > manyLines {
 		return // the budget ran out long before the scenario became readable
 	}
@@ -258,7 +258,7 @@ func (s *Shrinker) polish() {
 }
 
 // same replaces the current lines with lines, provided that they fail in the same way and all of them are executed.
-func (s *Shrinker) same(lines []string) bool {
+func (s *shrinker) same(lines []string) bool {
 	kept, fails := s.test(lines)
 	if fails = fails && len(kept) == len(s.lines); fails {
 		s.lines = kept

@@ -45,8 +45,8 @@ var (
 	ErrNoTime = errors.New("the time ran out before it could be played as a scenario")
 )
 
-// A Shrinker holds the state of one minimization.
-type Shrinker struct {
+// A shrinker holds the state of one minimization.
+type shrinker struct {
 	o        Options
 	check    string
 	gist     string // normalized failure message that must match, for the broad "node" check
@@ -67,7 +67,7 @@ func Shrink(lines []string, check string, o Options) (Shrunk, error) {
 	}
 	o.Workers = max(1, o.Workers)
 	end := began.Add(o.Budget)
-	s := &Shrinker{o: o, check: check, deadline: end, draws: rand.New(rand.NewPCG(o.Seed, 0x73687269))}
+	s := &shrinker{o: o, check: check, deadline: end, draws: rand.New(rand.NewPCG(o.Seed, 0x73687269))}
 	text, err := s.begin(lines)
 	for other := uint64(1); errors.Is(err, ErrNotSame) && other <= otherSeeds && time.Since(began) < o.Budget/4; other++ {
 		s.drawn = true
@@ -101,7 +101,7 @@ func reseed(lines []string, seed uint64) []string {
 }
 
 // begin replays all lines and keeps those that were executed up to the failure. It returns the failure message.
-func (s *Shrinker) begin(lines []string) (text string, err error) {
+func (s *shrinker) begin(lines []string) (text string, err error) {
 	s.unhealed, s.gist = false, ""
 	r := s.replay(lines)
 	if r.Check == "" && !s.more() {
@@ -130,7 +130,7 @@ func (s *Shrinker) begin(lines []string) (text string, err error) {
 }
 
 // replay replays lines. If the deadline passes first, the result has no failure.
-func (s *Shrinker) replay(lines []string) scenario.Replayed {
+func (s *shrinker) replay(lines []string) scenario.Replayed {
 	return scenario.Replay(lines, scenario.Options{Unhealed: s.unhealed, Stop: func() bool { return !s.more() }})
 }
 
@@ -139,10 +139,10 @@ var particulars = regexp.MustCompile(`raft-\d+|\d+|0x[0-9a-f]+|"[^"]*"`)
 // gist removes node names, numbers and quoted strings from a message, since they vary between runs.
 func gist(text string) string { return particulars.ReplaceAllString(text, "_") }
 
-func (s *Shrinker) more() bool { return time.Now().Before(s.deadline) }
+func (s *shrinker) more() bool { return time.Now().Before(s.deadline) }
 
 // test reports whether lines fail in the same way, and returns the lines that were executed up to the failure.
-func (s *Shrinker) test(lines []string) ([]string, bool) {
+func (s *shrinker) test(lines []string) ([]string, bool) {
 	for range 3 {
 		s.trials.Add(1)
 		r := s.replay(lines)
@@ -167,7 +167,7 @@ func played(lines []string, which []bool) (kept []string) {
 }
 
 // sound reports whether lines pass on the build without the bug, if there is one.
-func (s *Shrinker) sound(lines []string) bool {
+func (s *shrinker) sound(lines []string) bool {
 	if s.o.Sound == nil {
 		return true
 	}
@@ -178,7 +178,7 @@ func (s *Shrinker) sound(lines []string) bool {
 }
 
 // accept adopts the first candidate that fails in the same way, and reports whether there was one.
-func (s *Shrinker) accept(candidates [][]string) bool {
+func (s *shrinker) accept(candidates [][]string) bool {
 	for len(candidates) > 0 && s.more() {
 		n := min(s.o.Workers, len(candidates))
 		if i, kept := bisect.First(candidates[:n], s.test); i >= 0 {
@@ -190,14 +190,14 @@ func (s *Shrinker) accept(candidates [][]string) bool {
 	return false
 }
 
-func (s *Shrinker) reportProgress(doing string) {
+func (s *shrinker) reportProgress(doing string) {
 	if s.o.Progress != nil {
 		s.o.Progress(doing, len(s.lines))
 	}
 }
 
 // run applies all transformations until none makes progress. It reports whether it finished before the deadline.
-func (s *Shrinker) run() (ended bool) {
+func (s *shrinker) run() (ended bool) {
 	s.reportProgress("begin")
 	for s.more() {
 		before := strings.Join(s.lines, "\n")
@@ -220,7 +220,7 @@ func (s *Shrinker) run() (ended bool) {
 func first(line string) bool { return strings.HasPrefix(line, "cluster of ") }
 
 // cut removes lines and nodes until that makes no more progress.
-func (s *Shrinker) cut() {
+func (s *shrinker) cut() {
 	for {
 		before := len(s.lines)
 		s.ticks()
@@ -243,7 +243,7 @@ func (s *Shrinker) cut() {
 const manyLines = 200
 
 // coarsely removes large ranges of lines from a long scenario.
-func (s *Shrinker) coarsely() {
+func (s *shrinker) coarsely() {
 	for part := 2; part <= 32 && len(s.lines) > manyLines && s.more(); part *= 2 {
 		s.lines = bisect.LeaveOut(s.lines, len(s.lines)/part, s.o.Workers, first, s.more, s.test)
 		s.ticks()
@@ -252,7 +252,7 @@ func (s *Shrinker) coarsely() {
 }
 
 // tidy merges tick lines between rounds of bisect.Reduce.
-func (s *Shrinker) tidy(lines []string) []string {
+func (s *shrinker) tidy(lines []string) []string {
 	s.lines = lines
 	s.ticks()
 	s.reportProgress("line by line")
@@ -260,7 +260,7 @@ func (s *Shrinker) tidy(lines []string) []string {
 }
 
 // kinds tries to remove all lines of one kind at once, starting with the most common kind.
-func (s *Shrinker) kinds() {
+func (s *shrinker) kinds() {
 	many := map[string]int{}
 	for _, line := range s.lines {
 		for _, k := range kindsOf(line) {
@@ -330,7 +330,7 @@ func kindsOf(line string) (kinds []string) {
 }
 
 // pairs tries to remove two lines at once, since they may depend on each other. It runs only on short scenarios.
-func (s *Shrinker) pairs() {
+func (s *shrinker) pairs() {
 	if len(s.lines) > 80 {
 		return
 	}

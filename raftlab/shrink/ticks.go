@@ -50,7 +50,7 @@ func gather(lines []string, everywhere bool) (gathered []string) {
 }
 
 // ticks merges tick lines, provided that the scenario still fails.
-func (s *Shrinker) ticks() {
+func (s *shrinker) ticks() {
 	for _, everywhere := range []bool{true, false} {
 		if lines := gather(s.lines, everywhere); len(lines) < len(s.lines) && s.accept([][]string{lines}) {
 			s.reportProgress("merging ticks")
@@ -60,7 +60,7 @@ func (s *Shrinker) ticks() {
 }
 
 // fewerTicks reduces the count in each tick line.
-func (s *Shrinker) fewerTicks() {
+func (s *shrinker) fewerTicks() {
 	for i := 1; i < len(s.lines) && s.more(); i++ {
 		w := strings.Fields(s.lines[i])
 		if w[0] != "tick" || len(w) != 3 || !isNodes(w[1]) || number(w[2]) < 2 {

@@ -424,7 +424,7 @@ func (h *ManualCluster) submitRequest(i int, request func(r *replica.Replica, do
 	done answered) error {
 	n := h.nodes[i]
 	if !n.alive() {
-		return ErrDown
+		return errDown
 	}
 	h.has(n, func() {
 		request(n.replica, func(r replica.Result, err error) {
@@ -440,11 +440,11 @@ func (h *ManualCluster) submitRequest(i int, request func(r *replica.Replica, do
 	return nil
 }
 
-// ErrDown is returned for a request to a node that is not running.
-var ErrDown = errors.New("the node is down")
+// errDown is returned for a request to a node that is not running.
+var errDown = errors.New("the node is down")
 
 // Propose sends a command to a node. It calls done when the response leaves the node, which may never happen. It
-// returns ErrDown if the node is not running.
+// returns errDown if the node is not running.
 func (h *ManualCluster) Propose(i int, c fsm.Command, done answered) error {
 	h.staleReads.unknown = h.staleReads.unknown || c.Op == fsm.Transact // their effect on keys is not tracked
 	return h.submitRequest(i, func(_ *replica.Replica, done answered) { h.nodes[i].propose(c, done) },

@@ -117,8 +117,8 @@ func TestAViewShowsWhatWasAskedFor(t *testing.T) {
 	}
 	require.ErrorContains(t, View{Kinds: []Kind{"elect"}}.Check(), `no kind "elect"`)
 	require.ErrorContains(t, View{Without: []string{"beat"}}.Check(), `"beat"`)
-	require.ErrorIs(t, SVG(&bytes.Buffer{}, all, View{From: 1000}), ErrNothing)
-	require.ErrorIs(t, SVG(&bytes.Buffer{}, make([]Action, MaxDrawn+1), View{}), ErrTooMany)
+	require.ErrorIs(t, SVG(&bytes.Buffer{}, all, View{From: 1000}), errNothing)
+	require.ErrorIs(t, SVG(&bytes.Buffer{}, make([]Action, maxDrawn+1), View{}), ErrTooMany)
 }
 
 // Catches merged logs that use different time bases, or whose action numbers repeat.

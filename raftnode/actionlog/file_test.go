@@ -106,7 +106,7 @@ func FuzzRead(f *testing.F) {
 			func() error { return SVG(&again, Merge(actions, back), View{}) },
 		} {
 			if err := draw(); err != nil {
-				require.True(t, err == ErrNothing || err == ErrTooMany, "%v", err)
+				require.True(t, err == errNothing || err == ErrTooMany, "%v", err)
 			}
 		}
 	})

@@ -22,14 +22,14 @@ const (
 	boldWidth = 6.5
 )
 
-// MaxDrawn is the maximum number of actions in one diagram.
-const MaxDrawn = 20_000
+// maxDrawn is the maximum number of actions in one diagram.
+const maxDrawn = 20_000
 
-// ErrTooMany is returned if a diagram would have more than MaxDrawn actions.
-var ErrTooMany = fmt.Errorf("more than %d actions: select fewer", MaxDrawn)
+// ErrTooMany is returned if a diagram would have more than maxDrawn actions.
+var ErrTooMany = fmt.Errorf("more than %d actions: select fewer", maxDrawn)
 
-// ErrNothing is returned if a diagram would be empty.
-var ErrNothing = errors.New("no action matches the selection")
+// errNothing is returned if a diagram would be empty.
+var errNothing = errors.New("no action matches the selection")
 
 // near is the maximum time between two actions in one row. moment is the maximum time between two actions that count as
 // simultaneous, since a real node takes some time for each step.
@@ -123,8 +123,8 @@ func newLayout(actions []Action, v View) (*layout, error) {
 	shown := v.Of(actions)
 	switch {
 	case len(shown) == 0:
-		return nil, ErrNothing
-	case len(shown) > MaxDrawn:
+		return nil, errNothing
+	case len(shown) > maxDrawn:
 		return nil, ErrTooMany
 	}
 	l := &layout{view: v, actions: actions, lanes: v.lanes(shown), place: make([]float64, len(actions)),
@@ -132,7 +132,7 @@ func newLayout(actions []Action, v View) (*layout, error) {
 	l.clients = slices.ContainsFunc(shown, func(a Action) bool { return a.Kind == Request || a.Kind == Answer })
 	l.gap = max(150, min(230, 1000/float64(max(1, len(l.lanes)))))
 	if l.build(); len(l.rows) == 0 {
-		return nil, ErrNothing
+		return nil, errNothing
 	}
 	return l, nil
 }

@@ -8,11 +8,11 @@ import (
 )
 
 // Mermaid writes a sequence diagram in Mermaid syntax. Each message is placed where it arrives or is lost. Heartbeats
-// that change nothing are omitted. The error is ErrNothing, ErrTooMany, or one from w.
+// that change nothing are omitted. The error is errNothing, ErrTooMany, or one from w.
 func Mermaid(w io.Writer, actions []Action, v View) error {
 	l, err := newLayout(actions, v)
 	if err == nil && len(l.lanes) == 0 {
-		err = ErrNothing // Mermaid needs at least one participant
+		err = errNothing // Mermaid needs at least one participant
 	}
 	if err != nil {
 		return err

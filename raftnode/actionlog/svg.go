@@ -13,7 +13,7 @@ import (
 )
 
 // SVG draws a sequence diagram. Each node has a lane, with bands that show its role and term, and time runs downward.
-// The error is ErrNothing, ErrTooMany, or one from w.
+// The error is errNothing, ErrTooMany, or one from w.
 func SVG(w io.Writer, actions []Action, v View) error {
 	l, err := newLayout(actions, v)
 	if err != nil {

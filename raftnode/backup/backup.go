@@ -20,8 +20,8 @@ const magic = "raftnode backup 1\n"
 // maxChunk limits the size of a chunk, in bytes. No writer produces one this large.
 const maxChunk = 16 << 20
 
-// ErrDamaged means that a file is not a complete, valid backup.
-var ErrDamaged = errors.New("backup: damaged or truncated")
+// errDamaged means that a file is not a complete, valid backup.
+var errDamaged = errors.New("backup: damaged or truncated")
 
 // A Header describes a backup.
 type Header struct {
@@ -72,10 +72,10 @@ func (w *Writer) Close() error {
 
 // Read calls use for each chunk of a backup, and returns the header and the backup's metadata as a snapshot. use must
 // not retain the chunk's data. The chunks are not verified until Read returns nil, so read a file once before acting on
-// it. Errors wrap ErrDamaged or come from use.
+// it. Errors wrap errDamaged or come from use.
 func Read(r io.Reader, use func(Header, raft.Chunk) error) (h Header, s raft.Snapshot, err error) {
 	damaged := func(err error) (Header, raft.Snapshot, error) {
-		return Header{}, raft.Snapshot{}, fmt.Errorf("%w: %w", ErrDamaged, err)
+		return Header{}, raft.Snapshot{}, fmt.Errorf("%w: %w", errDamaged, err)
 	}
 	unpacked, err := gzip.NewReader(r)
 	if err != nil {

@@ -38,14 +38,14 @@ func TestOnlyAWholeBackupIsTaken(t *testing.T) {
 	require.EqualValues(t, 7, s.Index)
 	for n := range file {
 		_, _, err := read(file[:n])
-		require.ErrorIs(t, err, ErrDamaged, "cut at %d", n)
+		require.ErrorIs(t, err, errDamaged, "cut at %d", n)
 		changed := bytes.Clone(file)
 		changed[n] ^= 1
 		if n > 9 { // skip gzip's header, whose time and OS fields do not matter
 			_, _, err = read(changed)
-			require.ErrorIs(t, err, ErrDamaged, "changed at %d", n)
+			require.ErrorIs(t, err, errDamaged, "changed at %d", n)
 		}
 	}
 	_, _, err = read(append(file, "more"...))
-	require.ErrorIs(t, err, ErrDamaged)
+	require.ErrorIs(t, err, errDamaged)
 }

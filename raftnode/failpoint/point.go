@@ -38,8 +38,8 @@ func Events() []Event {
 // Point is a failpoint: it blocks a node at an event. The zero value disables it.
 type Point = faultspec.Point
 
-// MostHold is the maximum time for which a failpoint can block a node.
-const MostHold = 10 * time.Second
+// mostHold is the maximum time for which a failpoint can block a node.
+const mostHold = 10 * time.Second
 
 func validatePoint(t Point) error {
 	switch {
@@ -49,8 +49,8 @@ func validatePoint(t Point) error {
 		return fmt.Errorf("event: unknown event %q; use one of %s", t.Event, strings.Join(Events(), ", "))
 	case t.Nth < 0:
 		return errors.New("nth: must not be negative")
-	case t.Hold < 0 || t.Hold > MostHold:
-		return fmt.Errorf("hold_ns: must be from 0 to %v", MostHold)
+	case t.Hold < 0 || t.Hold > mostHold:
+		return fmt.Errorf("hold_ns: must be from 0 to %v", mostHold)
 	}
 	return nil
 }

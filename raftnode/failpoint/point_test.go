@@ -141,7 +141,7 @@ func TestTheNthFsyncIsHeldUntilItIsLetGo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		points := NewPoints()
 		points.BeforeSync()
-		require.NoError(t, points.Set(Point{Event: Fsync, Nth: 3, Hold: MostHold}))
+		require.NoError(t, points.Set(Point{Event: Fsync, Nth: 3, Hold: mostHold}))
 		points.BeforeSync()
 		points.Tell(role(raft.Leader, 2))
 		points.BeforeSync()

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// KeptBytes limits the history of recent key changes that is kept for watches. Each change counts its key and value,
+// keptBytes limits the history of recent key changes that is kept for watches. Each change counts its key and value,
 // plus eventBytes. The history is not replicated state, so it may differ between nodes.
-const KeptBytes = 8 << 20
+const keptBytes = 8 << 20
 
 const eventBytes = 64
 

@@ -70,7 +70,7 @@ type cell struct {
 // NewKV returns an empty in-memory state at the latest feature level.
 func NewKV() *KV {
 	s := &KV{
-		cells: newOrderedMap[string, cell](), level: LatestLevel, changes: changes{most: KeptBytes},
+		cells: newOrderedMap[string, cell](), level: LatestLevel, changes: changes{most: keptBytes},
 		sessions: sessions{
 			open: newOrderedMap[uint64, *session](), most: maxima, lists: lists{named: make(map[string]*list)},
 		},
@@ -82,11 +82,11 @@ func NewKV() *KV {
 // Memory limits what a state keeps for its clients. Zero fields select the daemon's defaults.
 type Memory struct {
 	// These must be the same on all nodes.
-	Answers int // stored results per session; see MaxAnswers
+	Answers int // stored results per session; see maxAnswers
 	Items   int // list items per session; see MaxItems
-	Keys    int // attached keys per session; see MaxOwned
+	Keys    int // attached keys per session; see maxOwned
 
-	ChangeBytes int // size of the history for watches; see KeptBytes
+	ChangeBytes int // size of the history for watches; see keptBytes
 }
 
 // Remember sets the limits. Call it after creating or restoring the state, before applying any entry.
@@ -101,7 +101,7 @@ func (s *KV) Remember(m Memory) {
 
 // Apply executes the command in the entry at index, which must directly follow the last applied entry. The state is
 // unchanged if the index is out of order, the data is invalid (ErrDamaged), or the command comes from a newer version
-// (ErrNewerLevel). An error from the table fails the state permanently.
+// (errNewerLevel). An error from the table fails the state permanently.
 func (s *KV) Apply(index uint64, data []byte) (Result, error) {
 	c, err := Decode(data)
 	if err != nil {
@@ -319,5 +319,5 @@ func (s *KV) Time() uint64 { return s.time }
 // Sessions returns the number of open sessions.
 func (s *KV) Sessions() int { return s.sessions.open.Len() }
 
-// SessionBytes returns the total size of the open sessions, as counted against their memory limit.
+// sessionBytes returns the total size of the open sessions, as counted against their memory limit.
 func (s *KV) SessionBytes() int { return s.sessions.bytes }

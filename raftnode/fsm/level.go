@@ -19,8 +19,8 @@ const (
 	LatestLevel = 3
 )
 
-// ErrNewerLevel means that an entry or snapshot requires a feature level that this version does not support.
-var ErrNewerLevel = errors.New("fsm: written by a newer version; run that version on this node again")
+// errNewerLevel means that an entry or snapshot requires a feature level that this version does not support.
+var errNewerLevel = errors.New("fsm: written by a newer version; run that version on this node again")
 
 // Needs returns the lowest feature level at which c may be proposed.
 func (c Command) Needs() uint64 {
@@ -46,7 +46,7 @@ func (s *KV) BeginAt(level uint64) {
 
 func checkLevel(level uint64) error {
 	if level > LatestLevel {
-		return fmt.Errorf("%w: it has level %d, but this version supports up to %d", ErrNewerLevel, level, LatestLevel)
+		return fmt.Errorf("%w: it has level %d, but this version supports up to %d", errNewerLevel, level, LatestLevel)
 	}
 	return nil
 }

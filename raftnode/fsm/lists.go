@@ -13,8 +13,8 @@ const (
 	// An Enlist that would exceed either is rejected.
 	MaxItems     = 64
 	MaxItemBytes = 4 << 10
-	// ItemBytes is the fixed overhead per item that counts against MaxSessionBytes.
-	ItemBytes = 128
+	// itemBytes is the fixed overhead per item that counts against maxSessionBytes.
+	itemBytes = 128
 )
 
 // An Item is a session's element in an ephemeral list. It is removed when the session ends.

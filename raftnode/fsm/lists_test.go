@@ -84,7 +84,7 @@ func TestListRules(t *testing.T) {
 func TestItemsOfDroppedSessionsGo(t *testing.T) {
 	m := enlisted(t)
 	m.state.level = FirstLevel
-	for range MaxSessions - 1 {
+	for range maxSessions - 1 {
 		m.apply(Command{Op: OpenSession, TTL: 100})
 	}
 	list := m.state.List("masters")

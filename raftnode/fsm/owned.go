@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// MaxOwned limits the keys attached to one session, and must be the same on all nodes. Keys that a transaction puts in
+// maxOwned limits the keys attached to one session, and must be the same on all nodes. Keys that a transaction puts in
 // place of stale ones do not count until the next transaction, so a session can have up to twice this many.
-const MaxOwned = 64
+const maxOwned = 64
 
 // owned is a key attached to a session. The attachment is valid only while the key still has this revision.
 type owned struct {
@@ -15,7 +15,7 @@ type owned struct {
 	revision uint64
 }
 
-func (o owned) size() int { return ItemBytes + len(o.key) }
+func (o owned) size() int { return itemBytes + len(o.key) }
 
 func (s *session) owns(key string) (i int, found bool) {
 	return slices.BinarySearchFunc(s.owned, key, func(o owned, key string) int { return strings.Compare(o.key, key) })
@@ -92,7 +92,7 @@ func (s *KV) addOwned(id uint64, o owned, in *reader) {
 		in.refuse("a session's keys are out of order")
 	case o.revision <= id || o.revision > s.applied:
 		in.refuse("a session's key has an invalid revision")
-	case len(c.owned) >= 2*MaxOwned:
+	case len(c.owned) >= 2*maxOwned:
 		in.refuse("a session has too many keys")
 	}
 	if !in.failed() {

@@ -54,7 +54,7 @@ func TestKeysLiveWithTheirSession(t *testing.T) {
 func TestKeysOfASessionAreBounded(t *testing.T) {
 	m := newMachine(t)
 	m.apply(Command{Op: OpenSession, TTL: 10})
-	for i := range MaxOwned {
+	for i := range maxOwned {
 		require.Equal(t, OK, hold(m, 1, fmt.Sprint("k", i)))
 	}
 	require.Equal(t, OK, hold(m, 1, "k0"), "it has that one")
@@ -74,21 +74,21 @@ func TestASessionsKeysComeBack(t *testing.T) {
 	m := newMachine(t)
 	m.apply(Command{Op: OpenSession, TTL: 10})
 	var names []string
-	for i := range MaxOwned {
+	for i := range maxOwned {
 		names = append(names, fmt.Sprint("k", i))
 		require.Equal(t, OK, hold(m, 1, names[i]))
 	}
 	for _, name := range names {
 		m.apply(Command{Op: Delete, Key: name})
 	}
-	for i := range MaxOwned {
+	for i := range maxOwned {
 		names = append(names, fmt.Sprint("l", i))
 	}
 	require.Equal(t, OK, hold(m, 1, names...))
 	require.Equal(t, Full, hold(m, 1, "more"))
 	shelf := &shelf{}
 	restoredInto(t, shelf, restored(t, m.state))
-	require.Len(t, listed(t, opened(t, shelf), Span{}, 1000), 2*MaxOwned)
+	require.Len(t, listed(t, opened(t, shelf), Span{}, 1000), 2*maxOwned)
 }
 
 func TestTouchKeepsASessionOpen(t *testing.T) {

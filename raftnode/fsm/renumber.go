@@ -33,7 +33,7 @@ func (r *Renumber) Next(data []byte) ([]byte, error) {
 			r.held = whole
 			return nil, nil
 		case length < 0 || string(whole[:len(magic)]) != magic || applied+r.By < applied:
-			return nil, fmt.Errorf("%w: the snapshot header is missing", ErrDamagedSnapshot)
+			return nil, fmt.Errorf("%w: the snapshot header is missing", errDamagedSnapshot)
 		}
 		r.begun = true
 		header := binary.AppendUvarint(append([]byte(nil), whole[:before]...), applied+r.By)

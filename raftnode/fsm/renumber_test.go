@@ -26,5 +26,5 @@ func TestRenumber(t *testing.T) {
 	}
 	r := Renumber{By: 1}
 	_, err := r.Next([]byte("something else, and long enough"))
-	require.ErrorIs(t, err, ErrDamagedSnapshot)
+	require.ErrorIs(t, err, errDamagedSnapshot)
 }

@@ -9,32 +9,32 @@ import (
 
 // Limits on sessions. They affect the replicated state, so they must be the same on all nodes.
 const (
-	// MaxSessions limits the open sessions below level SessionsStay, where exceeding it evicts the least recently used
+	// maxSessions limits the open sessions below level SessionsStay, where exceeding it evicts the least recently used
 	// session. From that level on, each OpenSession command carries the limit.
-	MaxSessions = 4096
-	// MaxAnswers limits the unacknowledged results that a session stores. Beyond it, the result with the lowest
+	maxSessions = 4096
+	// maxAnswers limits the unacknowledged results that a session stores. Beyond it, the result with the lowest
 	// sequence number is discarded.
-	MaxAnswers = 256
-	// MaxAnswerBytes limits the total size of the values in these results, in the same way. One result is always kept,
+	maxAnswers = 256
+	// maxAnswerBytes limits the total size of the values in these results, in the same way. One result is always kept,
 	// whatever its size.
-	MaxAnswerBytes = 1 << 20
-	// MaxSessionBytes limits the total size of all sessions below level SessionsStay. A session counts SessionBytes,
-	// plus AnswerBytes and the value for each stored result, plus the size of its items. Beyond the limit, the least
+	maxAnswerBytes = 1 << 20
+	// maxSessionBytes limits the total size of all sessions below level SessionsStay. A session counts sessionBytes,
+	// plus answerBytes and the value for each stored result, plus the size of its items. Beyond the limit, the least
 	// recently used sessions are evicted until the rest fit. The most recently used session always stays.
-	MaxSessionBytes = 32 << 20
-	SessionBytes    = 256
-	AnswerBytes     = 64
-	// CrowdBytes replaces MaxSessionBytes from level SessionsStay on. Beyond it, no session may add a list item, and a
-	// session whose stored results would exceed ModestBytes has its commands rejected until its client acknowledges
+	maxSessionBytes = 32 << 20
+	sessionBytes    = 256
+	answerBytes     = 64
+	// CrowdBytes replaces maxSessionBytes from level SessionsStay on. Beyond it, no session may add a list item, and a
+	// session whose stored results would exceed modestBytes has its commands rejected until its client acknowledges
 	// some.
 	CrowdBytes  = 64 << 20
-	ModestBytes = 1 << 10
+	modestBytes = 1 << 10
 )
 
 type bounds struct{ sessions, answers, bytes, total, items, texts, crowd, modest, owned int }
 
-var maxima = bounds{MaxSessions, MaxAnswers, MaxAnswerBytes, MaxSessionBytes, MaxItems, MaxItemBytes,
-	CrowdBytes, ModestBytes, MaxOwned}
+var maxima = bounds{maxSessions, maxAnswers, maxAnswerBytes, maxSessionBytes, MaxItems, MaxItemBytes,
+	CrowdBytes, modestBytes, maxOwned}
 
 // A session holds one client's state for deduplicating commands (Raft thesis, 6.3).
 type session struct {
@@ -73,11 +73,11 @@ func (a answer) repeat(c Command) Result {
 	return r
 }
 
-// size returns the number of bytes that the session counts against MaxSessionBytes.
+// size returns the number of bytes that the session counts against maxSessionBytes.
 func (s *session) size() int {
-	size := SessionBytes + AnswerBytes*len(s.answers) + s.bytes
+	size := sessionBytes + answerBytes*len(s.answers) + s.bytes
 	for _, i := range s.items {
-		size += ItemBytes + i.size()
+		size += itemBytes + i.size()
 	}
 	for _, o := range s.owned {
 		size += o.size()
@@ -139,7 +139,7 @@ func (s *session) modest(c Command, bytes, most int) bool {
 	if _, found := s.item(c.Key); c.Op == Enlist && !found {
 		return false
 	}
-	return AnswerBytes*(len(s.answers)+1)+s.bytes+bytes <= most
+	return answerBytes*(len(s.answers)+1)+s.bytes+bytes <= most
 }
 
 // sessions holds all open sessions, with queues for expiry and eviction.

@@ -133,7 +133,7 @@ func TestAnswersAreBounded(t *testing.T) {
 	for _, c := range []struct {
 		name        string
 		size, count int
-	}{{"number", 1, MaxAnswers}, {"size", MaxAnswerBytes / 4, 4}, {"one", MaxAnswerBytes + 1, 1}} {
+	}{{"number", 1, maxAnswers}, {"size", maxAnswerBytes / 4, 4}, {"one", maxAnswerBytes + 1, 1}} {
 		t.Run(c.name, func(t *testing.T) {
 			m := newMachine(t)
 			m.state.BeginAt(FirstLevel) // this level caches the values
@@ -174,10 +174,10 @@ func TestSessionsStay(t *testing.T) {
 // rejected until its client acknowledges some, while other sessions keep working.
 func TestCrowdedSessionsAreRefused(t *testing.T) {
 	m := newMachine(t)
-	m.state.sessions.most.crowd = 2 * SessionBytes
+	m.state.sessions.most.crowd = 2 * sessionBytes
 	greedy, modest := m.apply(Command{Op: OpenSession}).Session, m.apply(Command{Op: OpenSession}).Session
 	w := Command{Op: Delete, Key: "k", Session: greedy}
-	for range ModestBytes / AnswerBytes {
+	for range modestBytes / answerBytes {
 		w.Sequence++
 		require.Equal(t, NotFound, m.apply(w).Code)
 	}
@@ -200,7 +200,7 @@ func TestLevels(t *testing.T) {
 	require.EqualValues(t, LatestLevel, m.state.Level())
 	require.EqualValues(t, LatestLevel, restored(t, m.state).Level())
 	_, err := m.state.Apply(m.state.Applied()+1, Command{Op: Raise, Level: LatestLevel + 1}.Encode())
-	require.ErrorIs(t, err, ErrNewerLevel)
+	require.ErrorIs(t, err, errNewerLevel)
 }
 
 // Catches a batched keep-alive that skips some sessions, revives an ended one, or does not report it as ended.
@@ -233,7 +233,7 @@ func TestOneCommandKeepsManySessions(t *testing.T) {
 func TestLeastRecentlyUsedSessionGoes(t *testing.T) {
 	m := newMachine(t)
 	m.state.BeginAt(FirstLevel)
-	for range MaxSessions {
+	for range maxSessions {
 		m.apply(Command{Op: OpenSession, TTL: m.state.Applied() % 7})
 	}
 	use := func(session, sequence uint64) Code {
@@ -244,7 +244,7 @@ func TestLeastRecentlyUsedSessionGoes(t *testing.T) {
 	}
 	for range 2 {
 		m.apply(Command{Op: OpenSession})
-		require.Equal(t, MaxSessions, m.state.Sessions())
+		require.Equal(t, maxSessions, m.state.Sessions())
 	}
 	for session, want := range []Code{OK, OK, OK, SessionExpired, SessionExpired, OK} {
 		require.Equal(t, want, use(uint64(session)+1, 2), "session %d", session+1)
@@ -266,11 +266,11 @@ func TestClosedSessionsLeaveNothing(t *testing.T) {
 func TestDroppedSessionsLeaveNothing(t *testing.T) {
 	m := newMachine(t)
 	m.state.BeginAt(FirstLevel)
-	for range 4 * MaxSessions {
+	for range 4 * maxSessions {
 		m.apply(Command{Op: OpenSession, TTL: 1 << 50})
 	}
-	require.Equal(t, MaxSessions, m.state.Sessions())
-	require.Less(t, len(m.state.sessions.expiring)+len(m.state.sessions.idle), 4*MaxSessions)
+	require.Equal(t, maxSessions, m.state.Sessions())
+	require.Less(t, len(m.state.sessions.expiring)+len(m.state.sessions.idle), 4*maxSessions)
 }
 
 // model is a straightforward, inefficient implementation of the key-value state with sessions.
@@ -347,7 +347,7 @@ func (m *model) apply(index uint64, c Command) Result {
 	}
 	_, listed := s.items[c.Key]
 	crowded := m.level >= SessionsStay && m.size() > m.most.crowd
-	if crowded && (c.Op == Enlist && !listed || s.answersSize()+AnswerBytes > m.most.modest) {
+	if crowded && (c.Op == Enlist && !listed || s.answersSize()+answerBytes > m.most.modest) {
 		return Result{Code: Overloaded}
 	}
 	var r Result
@@ -361,7 +361,7 @@ func (m *model) apply(index uint64, c Command) Result {
 	if m.level >= SessionsStay && r.Code == OK && (c.Op == Write || c.Op == CAS || c.Op == Enlist) {
 		kept.Value = ""
 	}
-	if crowded && r.Code != OK && s.answersSize()+AnswerBytes+len(r.Value) > m.most.modest {
+	if crowded && r.Code != OK && s.answersSize()+answerBytes+len(r.Value) > m.most.modest {
 		return Result{Code: Overloaded}
 	}
 	s.answers[c.Sequence] = kept
@@ -438,7 +438,7 @@ func (m *model) members(list string) (items []Item) {
 func (s *modelSession) answersSize() (size int) {
 	for sequence, a := range s.answers {
 		if sequence > s.forgotten {
-			size += AnswerBytes + len(a.Value)
+			size += answerBytes + len(a.Value)
 		}
 	}
 	return size
@@ -446,9 +446,9 @@ func (s *modelSession) answersSize() (size int) {
 
 func (m *model) size() (size int) {
 	for _, s := range m.sessions {
-		size += SessionBytes + s.answersSize()
+		size += sessionBytes + s.answersSize()
 		for _, i := range s.items {
-			size += ItemBytes + len(i.List) + len(i.Value)
+			size += itemBytes + len(i.List) + len(i.Value)
 		}
 	}
 	return size
@@ -485,9 +485,9 @@ func (m *model) change(index uint64, c Command) Result {
 }
 
 // small is a set of limits that a short log can reach.
-var small = bounds{sessions: 4, answers: 3, bytes: 12, total: 4*SessionBytes + 5*AnswerBytes + 2*ItemBytes + 14,
+var small = bounds{sessions: 4, answers: 3, bytes: 12, total: 4*sessionBytes + 5*answerBytes + 2*itemBytes + 14,
 	items: 2, texts: 6,
-	crowd: 4*SessionBytes + 3*AnswerBytes, modest: 2*AnswerBytes + 2, owned: MaxOwned}
+	crowd: 4*sessionBytes + 3*answerBytes, modest: 2*answerBytes + 2, owned: maxOwned}
 
 // logs generates logs in which sessions, sequence numbers and times often collide.
 func logs() *rapid.Generator[[]Command] {
@@ -584,19 +584,19 @@ func BenchmarkTouchAll(b *testing.B) {
 
 func BenchmarkSessions(b *testing.B) {
 	m := newMachine(b)
-	for range MaxSessions {
+	for range maxSessions {
 		m.apply(Command{Op: OpenSession, TTL: 1000})
 	}
 	// Every session is used once per TTL, while time keeps advancing.
-	b.Run(fmt.Sprint("use and clock of ", MaxSessions), func(b *testing.B) {
+	b.Run(fmt.Sprint("use and clock of ", maxSessions), func(b *testing.B) {
 		w := Command{Op: Delete, Key: "k"}
 		for i := uint64(0); b.Loop(); i++ {
-			w.Session, w.Sequence = i%MaxSessions+1, i/MaxSessions+1
+			w.Session, w.Sequence = i%maxSessions+1, i/maxSessions+1
 			w.Acked = w.Sequence - 1
 			m.apply(w)
-			m.apply(Command{Op: Clock, Now: i / MaxSessions * 100})
+			m.apply(Command{Op: Clock, Now: i / maxSessions * 100})
 		}
-		if m.state.Sessions() != MaxSessions {
+		if m.state.Sessions() != maxSessions {
 			b.Fatal("sessions expired")
 		}
 	})

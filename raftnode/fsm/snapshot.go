@@ -32,8 +32,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// ErrDamagedSnapshot means that the data passed to a Restore is not a valid snapshot.
-var ErrDamagedSnapshot = errors.New("fsm: damaged snapshot")
+// errDamagedSnapshot means that the data passed to a Restore is not a valid snapshot.
+var errDamagedSnapshot = errors.New("fsm: damaged snapshot")
 
 // A Snapshot is a view of the state at one index, which stays unchanged while the state advances. Only one goroutine
 // may use it at a time; if the state is in a table, that must be the table's goroutine.
@@ -246,7 +246,7 @@ func NewRestore(t Table) *Restore {
 	return r
 }
 
-// Write consumes the next piece of the content, and does not retain data. Errors wrap ErrDamagedSnapshot or come from
+// Write consumes the next piece of the content, and does not retain data. Errors wrap errDamagedSnapshot or come from
 // the table, and are permanent.
 func (r *Restore) Write(data []byte) error {
 	if r.err != nil {
@@ -259,7 +259,7 @@ func (r *Restore) Write(data []byte) error {
 		r.part(&in)
 		if in.fault != "" {
 			r.state, r.pending = nil, nil
-			r.err = fmt.Errorf("%w: %s", ErrDamagedSnapshot, in.fault)
+			r.err = fmt.Errorf("%w: %s", errDamagedSnapshot, in.fault)
 			return r.err
 		}
 		if in.short {
@@ -289,10 +289,10 @@ func (s *KV) spill() error {
 }
 
 // Finish returns the restored state after all content has been written. A state in a table must not be used until Adopt
-// has made it replace the previous one. If the content is incomplete, the error wraps ErrDamagedSnapshot.
+// has made it replace the previous one. If the content is incomplete, the error wraps errDamagedSnapshot.
 func (r *Restore) Finish() (*KV, error) {
 	if r.err == nil && !r.ended {
-		r.err = fmt.Errorf("%w: it is truncated", ErrDamagedSnapshot)
+		r.err = fmt.Errorf("%w: it is truncated", errDamagedSnapshot)
 	}
 	if r.err != nil {
 		return nil, r.err
@@ -397,7 +397,7 @@ func (r *Restore) client(in *reader) {
 	}
 	var keys []owned
 	if r.state.level >= SessionsStay {
-		for n := in.most(2*MaxOwned, "keys"); n > 0 && !in.failed(); n-- {
+		for n := in.most(2*maxOwned, "keys"); n > 0 && !in.failed(); n-- {
 			keys = append(keys, owned{in.shared(), in.number()})
 		}
 	}
@@ -460,7 +460,7 @@ func (s *KV) addAnswer(id uint64, a answer, in *reader) {
 		in.refuse("a stored response's revision is not a valid entry index")
 	case len(c.answers) > 0 && c.bytes+len(a.value) > s.sessions.most.bytes:
 		in.refuse("a session's responses are too large")
-	case s.level < SessionsStay && s.sessions.bytes+AnswerBytes+len(a.value) > s.sessions.most.total &&
+	case s.level < SessionsStay && s.sessions.bytes+answerBytes+len(a.value) > s.sessions.most.total &&
 		s.sessions.open.Len() > 1:
 		in.refuse("its sessions are too large")
 	case len(c.answers) >= s.sessions.most.answers:
@@ -495,7 +495,7 @@ func (s *KV) addItem(id uint64, item Item, in *reader) {
 		in.refuse("two items of a list have the same index")
 	case len(c.items) >= most.items || texts > most.texts:
 		in.refuse("a session has too many items, or too large ones")
-	case s.level < SessionsStay && s.sessions.bytes+ItemBytes+item.size() > most.total && s.sessions.open.Len() > 1:
+	case s.level < SessionsStay && s.sessions.bytes+itemBytes+item.size() > most.total && s.sessions.open.Len() > 1:
 		in.refuse("its sessions are too large")
 	}
 	if !in.failed() {

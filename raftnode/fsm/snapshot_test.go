@@ -204,14 +204,14 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 			bad := bytes.Clone(whole)
 			bad[i] ^= flip
 			_, err := restore(bad)
-			require.ErrorIs(t, err, ErrDamagedSnapshot, "byte %d ^ %x", i, flip)
+			require.ErrorIs(t, err, errDamagedSnapshot, "byte %d ^ %x", i, flip)
 		}
 		_, err := restore(whole[:i])
-		require.ErrorIs(t, err, ErrDamagedSnapshot, "cut to %d bytes", i)
+		require.ErrorIs(t, err, errDamagedSnapshot, "cut to %d bytes", i)
 	}
 	for _, more := range [][][]byte{{whole, {0}}, {append(bytes.Clone(whole), 0)}, {whole, whole}} {
 		_, err := restore(more...)
-		require.ErrorIs(t, err, ErrDamagedSnapshot)
+		require.ErrorIs(t, err, errDamagedSnapshot)
 	}
 }
 
@@ -219,10 +219,10 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 func TestRestoreAfterAnError(t *testing.T) {
 	r := NewRestore(nil)
 	err := r.Write([]byte("no snapshot, but long enough"))
-	require.ErrorIs(t, err, ErrDamagedSnapshot)
+	require.ErrorIs(t, err, errDamagedSnapshot)
 	require.Equal(t, err, r.Write(content(t, NewKV(), 64)))
 	_, err = r.Finish()
-	require.ErrorIs(t, err, ErrDamagedSnapshot)
+	require.ErrorIs(t, err, errDamagedSnapshot)
 }
 
 // forged returns a snapshot with a valid checksum and the given header fields and body.
@@ -293,7 +293,7 @@ func TestImpossibleSnapshotIsRefused(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			s, err := restore(c.data)
 			if !c.ok {
-				require.ErrorIs(t, err, ErrDamagedSnapshot)
+				require.ErrorIs(t, err, errDamagedSnapshot)
 				return
 			}
 			require.NoError(t, err)
@@ -312,7 +312,7 @@ func TestRestoreBelievesNoLength(t *testing.T) {
 		forged(9, 50, 0, 1, 3, 10, 40, 5, 1, 3, 2, 0, 4, 1<<50),
 	} {
 		_, err := restore(data)
-		require.ErrorIs(t, err, ErrDamagedSnapshot)
+		require.ErrorIs(t, err, errDamagedSnapshot)
 	}
 	runtime.ReadMemStats(&after)
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(1<<20))

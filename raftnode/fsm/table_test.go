@@ -249,12 +249,12 @@ func TestSessionsAreBoundedTogether(t *testing.T) {
 	for range 4 {
 		m.apply(Command{Op: OpenSession})
 	}
-	most := MaxSessionBytes/(len(value)+AnswerBytes) + 1
+	most := maxSessionBytes/(len(value)+answerBytes) + 1
 	for i := range most {
 		session := uint64(i%4 + 1)
 		m.state.sessions.most.bytes, m.state.sessions.most.answers = 1<<30, 1<<30
 		m.apply(Command{Op: Write, Key: "k", Value: value, Session: session, Sequence: uint64(i + 1)})
-		require.LessOrEqual(t, m.state.sessions.bytes, MaxSessionBytes)
+		require.LessOrEqual(t, m.state.sessions.bytes, maxSessionBytes)
 	}
 	require.Equal(t, 3, m.state.Sessions(), "the one that was idle for longest is gone")
 	require.Equal(t, SessionExpired, m.apply(Command{Op: Write, Key: "k", Session: uint64(most%4 + 1), Sequence: 1 << 40}).

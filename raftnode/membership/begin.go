@@ -32,8 +32,8 @@ import (
 	"coup/raftnode/store"
 )
 
-// ErrBlank is returned if a node has an empty disk and is configured neither to bootstrap a cluster nor to join one.
-var ErrBlank = errors.New(
+// errBlank is returned if a node has an empty disk and is configured neither to bootstrap a cluster nor to join one.
+var errBlank = errors.New(
 	"the data directory is empty: use --bootstrap to create a new cluster, or --join to join one")
 
 // Peers queries other nodes. Its methods may block until ctx is done.
@@ -96,7 +96,7 @@ func New(o Options) *Node {
 }
 
 // Begin blocks until it is safe to start a replica from the store, which is immediately if the node has run before. The
-// error is ErrBlank, or comes from the store or ctx. The caller must not use the store until Begin returns.
+// error is errBlank, or comes from the store or ctx. The caller must not use the store until Begin returns.
 func (n *Node) Begin(ctx context.Context, s store.Store) error {
 	st, err := s.Load()
 	if err != nil {
@@ -126,7 +126,7 @@ func (n *Node) beginBlank(ctx context.Context, s store.Store, cluster uint64) er
 			return err
 		}
 	} else if !n.o.Join {
-		return ErrBlank
+		return errBlank
 	}
 	n.enter(api.PhaseJoining, cluster)
 	return n.join(ctx, s, cluster)

@@ -262,7 +262,7 @@ func TestWhoAsksNobody(t *testing.T) {
 	require.NoError(t, used.Bootstrap(raft.Base{Configuration: raft.Configuration{Voters: three}}))
 	require.NoError(t, used.Save(&raft.HardState{Term: 1}, nil))
 	require.NoError(t, New(options(newTown(), joiner)).Begin(t.Context(), used))
-	require.ErrorIs(t, New(options(newTown(), func(*Options) {})).Begin(t.Context(), store.NewMemory()), ErrBlank)
+	require.ErrorIs(t, New(options(newTown(), func(*Options) {})).Begin(t.Context(), store.NewMemory()), errBlank)
 }
 
 // The central guarantee: an initial member that lost its disk does not begin as a member, because it may have voted. It

@@ -26,7 +26,7 @@ const (
 	ahead = 1_000_000_000
 )
 
-// Beyond returns the index at which a new cluster's log starts, given the last known index of the old cluster.
+// beyond returns the index at which a new cluster's log starts, given the last known index of the old cluster.
 //
 // The index is derived from the wall clock, and grows faster than any cluster appends entries. It therefore exceeds
 // every index of every cluster that started earlier, regardless of what is recovered or restored, in which order, or
@@ -34,7 +34,7 @@ const (
 // year 2255 the index fits into 53 bits, so JSON parsers do not round it.
 //
 // timed is false if the clock is behind the log. The index then exceeds only the indexes in this log.
-func Beyond(last uint64, now time.Time) (index uint64, timed bool) {
+func beyond(last uint64, now time.Time) (index uint64, timed bool) {
 	if index = uint64(max(0, now.UnixMilli())) * perMillisecond; index > last {
 		return index, true
 	}
@@ -92,7 +92,7 @@ func (r *Renewal) read(now time.Time, use func(raft.Chunk) error) error {
 	if err := r.state(func(from raft.Base, data []byte) error {
 		if r.Snapshot.Index == 0 {
 			r.From, r.Snapshot.Base = from, from
-			r.Snapshot.Index, r.Timed = Beyond(from.Index, now)
+			r.Snapshot.Index, r.Timed = beyond(from.Index, now)
 		}
 		renumber.By = r.Snapshot.Index - r.From.Index
 		ready, err := renumber.Next(data)

@@ -142,10 +142,10 @@ func TestRecoveredStateIsWhole(t *testing.T) {
 
 // If the clock is too far behind to help, the new index is still beyond the log's own entries.
 func TestClockThatIsBehind(t *testing.T) {
-	index, timed := Beyond(5, time.Unix(0, 0))
+	index, timed := beyond(5, time.Unix(0, 0))
 	require.False(t, timed)
 	require.Equal(t, uint64(5+ahead), index)
-	index, timed = Beyond(index, time.Date(2254, 1, 1, 0, 0, 0, 0, time.UTC))
+	index, timed = beyond(index, time.Date(2254, 1, 1, 0, 0, 0, 0, time.UTC))
 	require.True(t, timed)
 	require.Less(t, index, uint64(1)<<53)
 	_, err := Recover(store.NewMemory(), nil, raft.Configuration{}, time.Now())

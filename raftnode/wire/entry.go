@@ -41,7 +41,7 @@ func positive(what string, v uint64) error {
 }
 
 func believable(what string, v uint64) error {
-	if v > MaxOrdinal {
+	if v > maxOrdinal {
 		return malformed("%s %d is out of range", what, v)
 	}
 	return nil

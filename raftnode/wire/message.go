@@ -123,7 +123,7 @@ func checkMessage(m raft.Message) error {
 	for _, v := range [...]uint64{
 		m.Term, m.Index, m.LogTerm, m.Commit, m.ConflictTerm, m.ConflictIndex, m.ReadRound, m.Epoch, m.Chunk.Number,
 	} {
-		if v > MaxOrdinal {
+		if v > maxOrdinal {
 			return malformed("a message of type %d has an out-of-range field, %d", m.Type, v)
 		}
 	}

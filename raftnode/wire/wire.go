@@ -15,9 +15,9 @@ import (
 // write these bytes or values.
 var ErrMalformed = record.ErrMalformed
 
-// MaxOrdinal is the largest valid index, term or round. The headroom above it keeps arithmetic on decoded values from
+// maxOrdinal is the largest valid index, term or round. The headroom above it keeps arithmetic on decoded values from
 // overflowing.
-const MaxOrdinal = 1 << 62
+const maxOrdinal = 1 << 62
 
 // MaxNodeID is the maximum length of a node ID, in bytes.
 const MaxNodeID = 255

@@ -11,7 +11,7 @@ import (
 	"coup/raftnode/raft"
 )
 
-func ordinal(lo uint64) *rapid.Generator[uint64] { return rapid.Uint64Range(lo, MaxOrdinal) }
+func ordinal(lo uint64) *rapid.Generator[uint64] { return rapid.Uint64Range(lo, maxOrdinal) }
 
 func drawData(t *rapid.T) []byte {
 	data := rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(t, "data")
@@ -95,7 +95,7 @@ func drawSnapshot(t *rapid.T, last uint64) *raft.Snapshot {
 	return &raft.Snapshot{
 		Base: drawBase(t, ordinal(1).Draw(t, "snapshot index"),
 			rapid.Uint64Range(1, last).Draw(t, "snapshot term")),
-		Chunks:          rapid.Uint64Range(1, MaxOrdinal).Draw(t, "chunks"),
+		Chunks:          rapid.Uint64Range(1, maxOrdinal).Draw(t, "chunks"),
 		ContentChecksum: rapid.Uint32().Draw(t, "content checksum"),
 	}
 }
@@ -137,14 +137,14 @@ func drawMessage(t *rapid.T) raft.Message {
 		return m
 	}
 	if m.Type == raft.MsgFetch && rapid.Bool().Draw(t, "receiving") {
-		m.Snapshot = drawSnapshot(t, MaxOrdinal)
+		m.Snapshot = drawSnapshot(t, maxOrdinal)
 		m.Chunk.Number = drawChunk(t, m.Snapshot).Number
 	}
 	if m.Type == raft.MsgSnapshotReply {
 		m.Chunk.Number = ordinal(0).Draw(t, "chunk wanted")
 	}
 	if has&hasLogTerm != 0 && rapid.Bool().Draw(t, "log is not empty") {
-		m.Index = rapid.Uint64Range(1, MaxOrdinal-10).Draw(t, "index")
+		m.Index = rapid.Uint64Range(1, maxOrdinal-10).Draw(t, "index")
 		m.LogTerm = rapid.Uint64Range(1, m.Term).Draw(t, "log term")
 	}
 	if has&hasChecksum != 0 {
@@ -218,7 +218,7 @@ func TestBaseRoundTrip(t *testing.T) {
 
 func TestSnapshotRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := drawSnapshot(t, MaxOrdinal)
+		s := drawSnapshot(t, maxOrdinal)
 		b, err := Snapshot.Write(nil, *s)
 		require.NoError(t, err)
 		got, err := Snapshot.Read(b)
@@ -308,7 +308,7 @@ func TestMessageRefuses(t *testing.T) {
 		"receiver missing":             {appendMessage, func(m *raft.Message) { m.To = "" }},
 		"to itself":                    {appendMessage, func(m *raft.Message) { m.To = m.From }},
 		"term missing":                 {appendMessage, func(m *raft.Message) { m.Term = 0 }},
-		"term absurd":                  {appendMessage, func(m *raft.Message) { m.Term = MaxOrdinal + 1 }},
+		"term absurd":                  {appendMessage, func(m *raft.Message) { m.Term = maxOrdinal + 1 }},
 		"commit absurd":                {appendMessage, func(m *raft.Message) { m.Commit = ^uint64(0) }},
 		"round absurd":                 {appendMessage, func(m *raft.Message) { m.ReadRound = ^uint64(0) }},
 		"log term missing":             {appendMessage, func(m *raft.Message) { m.LogTerm = 0 }},
@@ -405,7 +405,7 @@ func TestMarshalRefusesWhatUnmarshalWould(t *testing.T) {
 		"no index":     {Term: 1},
 		"no term":      {Index: 1},
 		"unknown type": {Index: 1, Term: 1, Type: 9},
-		"absurd index": {Index: MaxOrdinal + 1, Term: 1},
+		"absurd index": {Index: maxOrdinal + 1, Term: 1},
 		"no-op data":   {Index: 1, Term: 1, Type: raft.EntryNoOp, Data: []byte("x")},
 	} {
 		_, err := Entry.Write(nil, e)
@@ -447,7 +447,7 @@ func TestMarshalRefusesWhatUnmarshalWould(t *testing.T) {
 	}
 	_, err = Snapshot.Read(nil)
 	require.ErrorIs(t, err, ErrMalformed, "a snapshot without a base")
-	_, err = Chunk.Write(nil, raft.Chunk{Number: MaxOrdinal + 1})
+	_, err = Chunk.Write(nil, raft.Chunk{Number: maxOrdinal + 1})
 	require.ErrorIs(t, err, ErrMalformed)
 }
 

@@ -65,8 +65,8 @@ func Version(ctx context.Context, name string) string {
 	return ""
 }
 
-// Usage describes the names that Find accepts.
-func Usage() string {
+// usage describes the names that Find accepts.
+func usage() string {
 	return strings.Join(Names(), ", ") + ", others that \"coup systems\" lists, or the path of a TOML file that describes yours"
 }
 
@@ -106,7 +106,7 @@ func Find(name string) (systems.System, error) {
 		return nil, err
 	}
 	if path == "" {
-		return nil, fmt.Errorf("there is no system %q: use %s", name, Usage())
+		return nil, fmt.Errorf("there is no system %q: use %s", name, usage())
 	}
 	s, err := file.Read(path)
 	if err == nil && versioned {

@@ -24,8 +24,8 @@ const (
 	riskLeftovers   = "leftovers"
 )
 
-// Risks lists the settings because of which coup refuses a server, unless the user accepts them.
-var Risks = []string{riskPublication, riskSlot, riskFilter, riskReplica, riskMemory, riskSlotLimit, riskQuota,
+// risks lists the settings because of which coup refuses a server, unless the user accepts them.
+var risks = []string{riskPublication, riskSlot, riskFilter, riskReplica, riskMemory, riskSlotLimit, riskQuota,
 	riskLeftovers}
 
 // A survey is what a server's settings say about the effect of a run on its other users.
@@ -171,8 +171,8 @@ func (s *System) connectionsWithin(limits []limit, endpoints int) (int, error) {
 // checkRisks rejects a name that is not among Risks.
 func checkRisks(names []string) error {
 	for _, name := range names {
-		if !slices.Contains(Risks, name) {
-			return fmt.Errorf("--accept-risk: %q is not among %s", name, strings.Join(Risks, ", "))
+		if !slices.Contains(risks, name) {
+			return fmt.Errorf("--accept-risk: %q is not among %s", name, strings.Join(risks, ", "))
 		}
 	}
 	return nil

@@ -30,8 +30,8 @@ type document struct {
 // parts lists the suffixes of a document's keys, in order.
 var parts = []string{"/a", "/b", "/c"}
 
-// NewDocumentClient returns a client that stores each register in several keys.
-func NewDocumentClient(c *client.Client) workload.Client {
+// newDocumentClient returns a client that stores each register in several keys.
+func newDocumentClient(c *client.Client) workload.Client {
 	return WorkloadClient(workload.Documents, realNodes{c})
 }
 

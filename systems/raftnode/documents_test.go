@@ -64,7 +64,7 @@ func TestDocumentsThatAreTorn(t *testing.T) {
 			nodes, err := client.New(map[string]string{"n1": node.URL}, client.Options{})
 			require.NoError(t, err)
 			defer nodes.Close()
-			d := NewDocumentClient(nodes)
+			d := newDocumentClient(nodes)
 			read := workload.Op{F: history.Read, Key: "k", Node: "n1"}
 			require.Equal(t, history.Int(3), d.Do(t.Context(), read).Value)
 			got := d.Do(t.Context(), read)

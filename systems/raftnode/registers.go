@@ -16,8 +16,8 @@ import (
 // registers performs register operations through raftnode's Go client.
 type registers struct{ nodes Nodes }
 
-// NewClient returns a register client that reaches the nodes through c. Any number of clients may share c.
-func NewClient(c *client.Client) workload.Client { return registers{realNodes{c}} }
+// newClient returns a register client that reaches the nodes through c. Any number of clients may share c.
+func newClient(c *client.Client) workload.Client { return registers{realNodes{c}} }
 
 // DeclaredOperations implements systems.Declarer.
 func (System) DeclaredOperations() []string {

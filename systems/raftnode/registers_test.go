@@ -67,7 +67,7 @@ func TestClientClassifiesResponses(t *testing.T) {
 			nodes, err := client.New(map[string]string{"n1": node.URL}, client.Options{})
 			require.NoError(t, err)
 			defer nodes.Close()
-			e := NewClient(nodes).Do(t.Context(), c.op)
+			e := newClient(nodes).Do(t.Context(), c.op)
 			require.Equal(t, c.outcome, e.Type, e.Error)
 			require.Equal(t, c.value, e.Value)
 			require.Equal(t, c.revision, e.Revision)
@@ -109,7 +109,7 @@ func TestClientClassifiesTimeouts(t *testing.T) {
 	require.NoError(t, err)
 	defer nodes.Close()
 	do := func(node string, f history.F, value history.Value) history.Type {
-		return NewClient(nodes).Do(t.Context(), workload.Op{F: f, Key: "k1", Value: value, Node: node}).Type
+		return newClient(nodes).Do(t.Context(), workload.Op{F: f, Key: "k1", Value: value, Node: node}).Type
 	}
 	require.Equal(t, history.Info, do("n1", history.Write, history.Int(1)), "the connection broke after it was sent")
 	require.Equal(t, history.Fail, do("n1", history.Read, nil))

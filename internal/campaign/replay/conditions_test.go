@@ -94,7 +94,7 @@ func TestAnUnmetConditionIsPartOfTheVerdict(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, run.Close())
 	passed := runner.Conclusion{Dir: run.Dir(), Report: checker.Report{Verdict: record.Pass}}
-	for powerLoss, want := range []int{GitGood, GitSkip} {
+	for powerLoss, want := range []int{gitGood, GitSkip} {
 		recorded := Recording{Faults: everyTenSeconds(1), Options: runner.Options{LoseUnsynced: powerLoss > 0}}
 		result, err := recorded.Try(Trial{}, func(Script) (runner.Conclusion, error) { return passed, nil })
 		require.NoError(t, err)

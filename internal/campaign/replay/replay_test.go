@@ -112,14 +112,14 @@ func TestReproduce(t *testing.T) {
 		match   recurrence.Match
 		git     int
 	}{
-		"early failure":            {2, "s", []int{2}, recurrence.Same, GitBad},
-		"fixed":                    {2, "p", []int{2}, recurrence.NoFailure, GitGood},
+		"early failure":            {2, "s", []int{2}, recurrence.Same, gitBad},
+		"fixed":                    {2, "p", []int{2}, recurrence.NoFailure, gitGood},
 		"untested":                 {2, "i", []int{2}, recurrence.NoFailure, GitSkip},
 		"does not start":           {20, "h", []int{2}, recurrence.NoFailure, GitSkip},
-		"late, suspects suffice":   {20, "s", []int{2}, recurrence.Same, GitBad},
-		"late, needs all faults":   {20, "pps", []int{2, 4, 20}, recurrence.Same, GitBad},
-		"late, fixed":              {20, "ppp", []int{2, 4, 20}, recurrence.NoFailure, GitGood},
-		"hidden by another":        {2, "dds", []int{2, 2, 2}, recurrence.Same, GitBad},
+		"late, suspects suffice":   {20, "s", []int{2}, recurrence.Same, gitBad},
+		"late, needs all faults":   {20, "pps", []int{2, 4, 20}, recurrence.Same, gitBad},
+		"late, fixed":              {20, "ppp", []int{2, 4, 20}, recurrence.NoFailure, gitGood},
+		"hidden by another":        {2, "dds", []int{2, 2, 2}, recurrence.Same, gitBad},
 		"another, and then a pass": {2, "dp", []int{2, 2}, recurrence.Different, GitSkip},
 		"only a similar one":       {2, "mmmmm", []int{2, 2, 2, 2, 2}, recurrence.Similar, GitSkip},
 		"crash point not reached":  {2, "x", []int{2}, recurrence.NoFailure, GitSkip},

@@ -74,8 +74,8 @@ func (r *Result) Qualify(ctx context.Context) error {
 
 // The exit codes that `git bisect run` expects.
 const (
-	GitGood = 0
-	GitBad  = 1
+	gitGood = 0
+	gitBad  = 1
 	GitSkip = 125
 )
 
@@ -85,9 +85,9 @@ const (
 func (r Result) GitBisectCode() int {
 	switch r.Answer() {
 	case recurrence.Reproduced:
-		return GitBad
+		return gitBad
 	case recurrence.Absent:
-		return GitGood
+		return gitGood
 	}
 	return GitSkip
 }

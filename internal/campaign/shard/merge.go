@@ -26,9 +26,9 @@ func Verdict(all []Record, recorded record.Verdict) record.Verdict {
 // AllFaults reports whether a round must have covered all faults: they were all selected, and no shard is missing.
 func AllFaults(all []Record) bool { return all[0].Everything && len(Missing(all)) == 0 }
 
-// MergeCells merges the shards of a batch into a report for the absolute directory dir. Each missing shard becomes a
+// mergeCells merges the shards of a batch into a report for the absolute directory dir. Each missing shard becomes a
 // cell that was not run.
-func MergeCells(all []Record, dir string) batch.Report {
+func mergeCells(all []Record, dir string) batch.Report {
 	var parts []batch.Report
 	var results []string
 	for _, r := range all {
@@ -51,7 +51,7 @@ func MergeCells(all []Record, dir string) batch.Report {
 // WriteCells merges the shards of a batch, and writes the report to a new directory in results.
 func WriteCells(all []Record, results string) (merged batch.Report, dir string, unwritten error) {
 	dir, err := rundir.CreateSeries(filepath.Join(results, "runs"), "batch", time.Now())
-	merged = MergeCells(all, dir)
+	merged = mergeCells(all, dir)
 	merged.Summarize(results, dir)
 	return merged, dir, errors.Join(err, merged.Write(dir))
 }

@@ -19,8 +19,8 @@ func (s Shard) String() string { return fmt.Sprintf("%d/%d", s.Number, s.Of) }
 // maxShards is the maximum number of shards.
 const maxShards = 100_000
 
-// Automatic selects the shard from the job's environment variables.
-const Automatic = "auto"
+// automatic selects the shard from the job's environment variables.
+const automatic = "auto"
 
 // Parse parses a shard such as 3/8, auto, or auto/8. The last form is for environments that do not provide the total.
 // getenv is normally os.Getenv.
@@ -31,7 +31,7 @@ func Parse(text string, getenv func(string) string) (s Shard, err error) {
 			return s, fmt.Errorf("%q: give the shard number and the shard count, such as 3/8", text)
 		}
 	}
-	if number == Automatic {
+	if number == automatic {
 		return fromEnvironment(s.Of, getenv)
 	}
 	if s.Number, err = strconv.Atoi(number); err != nil || !hasOf || s.Number < 1 || s.Number > s.Of {

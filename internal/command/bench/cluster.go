@@ -34,8 +34,8 @@ type Options struct {
 // A Start starts a cluster in some environment.
 type Start = func(context.Context, cluster.Options) (cluster.Cluster, error)
 
-// A Measurement is the result of one phase.
-type Measurement struct {
+// A measurement is the result of one phase.
+type measurement struct {
 	Operation string
 	OK        int
 	Failed    int
@@ -51,10 +51,10 @@ const (
 	latencyDigits   = 3
 )
 
-// MeasureCluster measures the throughput and latency of a cluster without faults: first writes to distinct keys, each
+// measureCluster measures the throughput and latency of a cluster without faults: first writes to distinct keys, each
 // synced to disk, then linearizable reads of those keys. It removes the cluster even if it fails.
-func MeasureCluster(ctx context.Context, o Options, start Start,
-	observer runner.Observer) (measured []Measurement, err error) {
+func measureCluster(ctx context.Context, o Options, start Start,
+	observer runner.Observer) (measured []measurement, err error) {
 	name := runner.ResourceName("bench", time.Now())
 	begun := time.Now()
 	step := "start " + format.Of(o.Nodes, "node")
@@ -118,7 +118,7 @@ func MeasureCluster(ctx context.Context, o Options, start Start,
 }
 
 // measure calls do in a loop for each client, concurrently, for o.Duration. do reports whether its operation succeeded.
-func measure(ctx context.Context, o Options, do func(ctx context.Context, client, n int) bool) (m Measurement) {
+func measure(ctx context.Context, o Options, do func(ctx context.Context, client, n int) bool) (m measurement) {
 	ctx, stop := context.WithTimeout(ctx, o.Duration)
 	defer stop()
 	var mu sync.Mutex // guards all and m

@@ -11,18 +11,18 @@ import (
 	"coup/nemesis"
 )
 
-// DiskRounds is how many times CompareDisks measures each kind of disk.
-const DiskRounds = 5
+// diskRounds is how many times compareDisks measures each kind of disk.
+const diskRounds = 5
 
-// DiskRates are the acknowledged writes per second on each kind of disk.
-type DiskRates struct {
+// diskRates are the acknowledged writes per second on each kind of disk.
+type diskRates struct {
 	Plain     float64
 	PowerLoss float64 // the power-loss file system
 	Watched   float64 // the same, while it counts crash points
 }
 
-// CompareDisks measures a single node on each kind of disk in turn. It ignores o.Nodes, o.ValueSize and o.Dir.
-func CompareDisks(ctx context.Context, o Options, start Start, observer runner.Observer) (rates DiskRates, err error) {
+// compareDisks measures a single node on each kind of disk in turn. It ignores o.Nodes, o.ValueSize and o.Dir.
+func compareDisks(ctx context.Context, o Options, start Start, observer runner.Observer) (rates diskRates, err error) {
 	o.Nodes, o.ValueSize = 1, 0
 	powerLoss := func(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
 		o.PlainDisks = false
@@ -38,7 +38,7 @@ func CompareDisks(ctx context.Context, o Options, start Start, observer runner.O
 		}
 		return c, nemesis.CollectCrashPoints(ctx, c, new(crashpoint.Coverage), crashpoint.Load) // it turns watching on
 	}
-	for range DiskRounds {
+	for range diskRounds {
 		for _, disk := range []struct {
 			start Start
 			rate  *float64
@@ -47,7 +47,7 @@ func CompareDisks(ctx context.Context, o Options, start Start, observer runner.O
 			if err != nil {
 				return rates, err
 			}
-			*disk.rate += float64(n) / DiskRounds / o.Duration.Seconds()
+			*disk.rate += float64(n) / diskRounds / o.Duration.Seconds()
 		}
 	}
 	return rates, nil
@@ -61,7 +61,7 @@ func countWrites(ctx context.Context, o Options, start Start, observer runner.Ob
 	if err := os.Chmod(o.Dir, 0o755); err != nil { // a node may switch to another user and still read its files there
 		return 0, err
 	}
-	measured, err := MeasureCluster(ctx, o, start, observer)
+	measured, err := measureCluster(ctx, o, start, observer)
 	if err != nil {
 		return 0, fmt.Errorf("%w; logs are in %s", err, o.Dir)
 	}

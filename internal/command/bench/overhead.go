@@ -24,9 +24,9 @@ type Overhead struct {
 	Checked time.Duration
 }
 
-// MeasureOverhead measures how many operations coup can record and check. It performs an ordinary run whose only node
+// measureOverhead measures how many operations coup can record and check. It performs an ordinary run whose only node
 // is a set of registers in this process.
-func MeasureOverhead(ctx context.Context, duration time.Duration, clients int,
+func measureOverhead(ctx context.Context, duration time.Duration, clients int,
 	observer runner.Observer) (cost Overhead, err error) {
 	o := runner.Defaults()
 	o.Name, o.Environment, o.System, o.Nodes, o.Seed = "bench", inprocess.Name, inprocess.Name, 1, 1

@@ -70,7 +70,7 @@ func (b *Suite) Cluster(ctx context.Context, t *terminal.Terminal) (_ []Table, e
 		return nil, err
 	}
 	t.Printf("%s  %s on %s\n", t.Paint(terminal.Bold, "coup bench"), format.Of(b.Nodes, "node"), b.Environment.Name)
-	measured, err := MeasureCluster(ctx, b.Options, b.Environment.Start, t)
+	measured, err := measureCluster(ctx, b.Options, b.Environment.Start, t)
 	if err != nil {
 		return nil, fmt.Errorf("%w; logs are in %s", err, b.Dir)
 	}
@@ -88,7 +88,7 @@ func (b *Suite) Cluster(ctx context.Context, t *terminal.Terminal) (_ []Table, e
 // Itself measures how fast coup records and checks operations, using an in-process system that takes almost no time.
 func (b *Suite) Itself(ctx context.Context, t *terminal.Terminal) ([]Table, error) {
 	t.Printf("%s  the register workload against an in-process node\n", t.Paint(terminal.Bold, "coup bench"))
-	overhead, err := MeasureOverhead(ctx, b.Duration, b.Clients, t)
+	overhead, err := measureOverhead(ctx, b.Duration, b.Clients, t)
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func (b *Suite) Histories(ctx context.Context, t *terminal.Terminal) ([]Table, e
 	}, nil
 }
 
-// CompareDisks measures the overhead of the power-loss file system and of watching for crash points, by running each
+// compareDisks measures the overhead of the power-loss file system and of watching for crash points, by running each
 // system on each kind of disk in turn.
 func (b *Suite) CompareDisks(ctx context.Context, t *terminal.Terminal) ([]Table, error) {
 	table := [][]string{{"system", "plain disk", "power-loss file system", "ratio", "watching crash points",
@@ -155,7 +155,7 @@ func (b *Suite) CompareDisks(ctx context.Context, t *terminal.Terminal) ([]Table
 		if o.System, o.Binary, err = b.unpacked(ctx, name); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
-		rates, err := CompareDisks(ctx, o, b.Environment.Start, t)
+		rates, err := compareDisks(ctx, o, b.Environment.Start, t)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
@@ -165,7 +165,7 @@ func (b *Suite) CompareDisks(ctx context.Context, t *terminal.Terminal) ([]Table
 	}
 	return []Table{{"Evidence", "disks", "bench", fmt.Sprintf(
 		"Acknowledged writes per second on one node, %s, measured %d times for %v on each disk, alternating.",
-		format.Of(b.Clients, "client"), DiskRounds, b.Duration), table, ""}}, nil
+		format.Of(b.Clients, "client"), diskRounds, b.Duration), table, ""}}, nil
 }
 
 // unpacked returns a system and the program that its nodes run outside a container.

@@ -47,7 +47,7 @@ func (r *Run) CheckRealNodes(environment string) error {
 // to the user's selection if that is shorter. It does not exclude faults that every machine would skip for this system,
 // environment and cluster size.
 func (r *Run) SpellFaults(selection, environment string) string {
-	all, without := Spell(r.Selected, r.Options.Trouble), selection
+	all, without := spell(r.Selected, r.Options.Trouble), selection
 	for _, l := range r.Skipped {
 		never := l.Fault.Minimum > r.Options.Nodes || environment == testbed.Simulator ||
 			l.Fault.Systems != "" && !r.System.Traits().AdminAPI
@@ -66,8 +66,8 @@ func (r *Run) didNotFit(l nemesis.LeftOut) bool {
 	return slices.ContainsFunc(r.Possible, func(f nemesis.Fault) bool { return f.Name == l.Fault.Name })
 }
 
-// Spell returns the value of --faults that lists exactly these faults and background faults.
-func Spell(faults []nemesis.Fault, troubles []string) string {
+// spell returns the value of --faults that lists exactly these faults and background faults.
+func spell(faults []nemesis.Fault, troubles []string) string {
 	words := slices.Clone(troubles)
 	for _, f := range faults {
 		words = append(words, f.Name+strings.TrimPrefix(nemesis.Spell(f), f.Name))

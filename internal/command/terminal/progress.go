@@ -128,7 +128,7 @@ func (t *Terminal) event(at time.Duration, word string, color Style, text string
 func (t *Terminal) Progress(p runner.Progress) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	text := ProgressLine(p)
+	text := progressLine(p)
 	if t.step != "" {
 		text = "· " + t.step + "  " + text
 	}
@@ -143,8 +143,8 @@ func (t *Terminal) Progress(p runner.Progress) {
 	t.print("  " + text + "\n")
 }
 
-// ProgressLine formats the status line of a run.
-func ProgressLine(p runner.Progress) string {
+// progressLine formats the status line of a run.
+func progressLine(p runner.Progress) string {
 	var parts []string
 	if p.Left > 0 {
 		parts = append(parts, clock(p.Left)+" left")

@@ -38,8 +38,8 @@ func TestLiveTerminal(t *testing.T) {
 
 // Catches numbers that are formatted misleadingly.
 func TestWords(t *testing.T) {
-	require.Equal(t, "1 ok  0 fail  0 info  0/s  no leader", ProgressLine(runner.Progress{OK: 1}))
-	require.Equal(t, "1 ok  0 fail  0 info  0/s", ProgressLine(runner.Progress{OK: 1, Unsaid: true}))
+	require.Equal(t, "1 ok  0 fail  0 info  0/s  no leader", progressLine(runner.Progress{OK: 1}))
+	require.Equal(t, "1 ok  0 fail  0 info  0/s", progressLine(runner.Progress{OK: 1, Unsaid: true}))
 	require.Equal(t, "1:05", clock(64001*time.Millisecond))
 	require.Equal(t, "ab…", format.Shorten("abcdef", 3))
 }

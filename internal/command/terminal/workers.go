@@ -72,5 +72,5 @@ func (s *workerStatus) update(worker int, p runner.Progress) {
 			sum.Rate += p.Rate
 		}
 	}
-	s.to.Status(time.Since(s.begun), format.Of(len(s.latest), "cluster")+"  "+ProgressLine(sum))
+	s.to.Status(time.Since(s.begun), format.Of(len(s.latest), "cluster")+"  "+progressLine(sum))
 }

@@ -61,7 +61,7 @@ func diagnose(e record.Exit, log []string, patterns Patterns) diagnosis {
 		d = d.identifiedBy(log)
 		d.crashed = true
 	case refused != "" && !killed(e):
-		d.denied, d.said.Line = true, Brief(refused)
+		d.denied, d.said.Line = true, brief(refused)
 		return d
 	}
 	d.said.FirstError, d.said.LastLine = lastMessages(log)
@@ -86,7 +86,7 @@ func diagnoseReport(log []string, patterns Patterns) diagnosis {
 }
 
 func (d diagnosis) corrupt(line string) diagnosis {
-	d.crashed, d.broken, d.defective, d.cited, d.said.Line = true, true, true, line, Brief(line)
+	d.crashed, d.broken, d.defective, d.cited, d.said.Line = true, true, true, line, brief(line)
 	return d
 }
 
@@ -105,7 +105,7 @@ func corruptLines(log []string, patterns Patterns) (lines []string) {
 }
 
 func (d diagnosis) citing(c crash, log []string) diagnosis {
-	d.crashed, d.denied, d.cited, d.said.Line = !c.refused, c.refused, log[c.at], Brief(c.line)
+	d.crashed, d.denied, d.cited, d.said.Line = !c.refused, c.refused, log[c.at], brief(c.line)
 	return d
 }
 
@@ -249,8 +249,8 @@ func find(log, words []string) string {
 // longestLine is the maximum number of bytes of a log line that a message quotes.
 const longestLine = 200
 
-// Brief trims a log line, and truncates it to the length that a message quotes.
-func Brief(line string) string {
+// brief trims a log line, and truncates it to the length that a message quotes.
+func brief(line string) string {
 	line = strings.TrimSpace(line)
 	if len(line) > longestLine {
 		line = strings.ToValidUTF8(line[:longestLine], "") + "..."
@@ -272,5 +272,5 @@ func sinceLastStart(log []string, patterns Patterns) []string {
 // Complaint returns the log line in which a node most likely says why it exited, or "" if it logged nothing. denied
 // reports whether its log shows that the operating system denied it a resource.
 func (r Rules) Complaint(log []string) (line string, denied bool) {
-	return Brief(complaint(log)), refusal(log, r.Patterns.Refused) != ""
+	return brief(complaint(log)), refusal(log, r.Patterns.Refused) != ""
 }

@@ -49,5 +49,5 @@ func lastMessages(log []string) (earlier, last string) {
 	if i := firstError(log); i >= 0 && !strings.HasPrefix(log[i], "Usage") && last != "" && i < slices.Index(log, last) {
 		earlier = log[i]
 	}
-	return Brief(earlier), Brief(last)
+	return brief(earlier), brief(last)
 }

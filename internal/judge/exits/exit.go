@@ -217,7 +217,7 @@ func (j judge) excusedExit(e *exit, excuse record.Excuse) record.Reason {
 	if slices.Contains([]string{excuses.UncleanStop, excuses.ParentRestart, excuses.DeclaredExit, excuses.QuorumLossExit},
 		excuse.Rule) {
 		log := e.Log[max(0, len(e.Log)-maxExcerptLines):]
-		if line := Brief(lastRuntimeError(log, j.Patterns)); line != "" {
+		if line := brief(lastRuntimeError(log, j.Patterns)); line != "" {
 			anomaly := record.Anomaly{Kind: record.AnomalyExit, Nodes: []string{e.Node}, Since: e.At, At: e.At,
 				Crash: &record.Crash{Status: e.Exit.Status, Line: line}}
 			return accuse(doubted(doubt.ErrorBeforeExit, ""), anomaly, fmt.Sprintf(

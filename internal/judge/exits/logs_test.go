@@ -61,7 +61,7 @@ func TestCrashOfANodeThatRestartsItself(t *testing.T) {
 	} {
 		s := serving()
 		s.Incidents = append(s.Incidents, matchesIn(t, OpenLogs(t.TempDir(), common.Patterns), "serving\n"+c.log)...)
-		require.Equal(t, c.want, s.outcome(), Brief(c.log))
+		require.Equal(t, c.want, s.outcome(), brief(c.log))
 	}
 }
 

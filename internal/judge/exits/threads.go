@@ -141,7 +141,7 @@ func (j judge) deadThreads() (reasons []record.Reason, excused []record.Excuse) 
 		seen[signature] = true
 		reasons = append(reasons, record.Reason{Verdict: record.Inconclusive, Checker: checker.NameProcesses,
 			Doubt: doubt.DeadThread, Details: i.Log,
-			Text:   sentence(fmt.Sprintf("A thread of %s died of an uncaught error: %s", i.Node, Brief(message))),
+			Text:   sentence(fmt.Sprintf("A thread of %s died of an uncaught error: %s", i.Node, brief(message))),
 			Waiver: fmt.Sprintf("add `expected_errors = [%q]` to the system file", constantPart(message))})
 	}
 	return record.Limit(reasons), excused

@@ -89,7 +89,7 @@ func HasEntry(f checker.Failure) bool {
 	if f.NeedsNoFault {
 		return f.Specific || !IsCrash(f)
 	}
-	return !NeedsControl(f) &&
+	return !needsControl(f) &&
 		(f.Specific || len(f.Suspects) > 0 && (f.Suspects[0].Confirmed || f.Checker == checker.NameCrashPoints))
 }
 
@@ -255,13 +255,13 @@ func canBeCause(cause string) bool {
 	return !strings.Contains(cause, " ") && !slices.Contains(effects, strings.ReplaceAll(strings.ToLower(cause), "-", " "))
 }
 
-// NeedsControl reports whether a failure has a suspect that no other run has tested. A minimization and the trial of a
+// needsControl reports whether a failure has a suspect that no other run has tested. A minimization and the trial of a
 // first start or an image have controls of their own.
-func NeedsControl(f checker.Failure) bool {
+func needsControl(f checker.Failure) bool {
 	return len(f.Suspects) > 0 && !f.Controlled && !f.Suspects[0].Confirmed && f.Checker != checker.NameCrashPoints
 }
 
 // AwaitsControl reports whether a control can give a new failure an entry; see [HasEntry].
 func AwaitsControl(f checker.Failure) bool {
-	return f.Known == "" && NeedsControl(f) && (f.Specific || !IsCrash(f))
+	return f.Known == "" && needsControl(f) && (f.Specific || !IsCrash(f))
 }

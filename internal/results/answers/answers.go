@@ -44,7 +44,7 @@ const (
 	Waive       = "to waive"
 	History     = "history"
 	Porcupine   = "visualized"
-	Survived    = "survived"
+	survived    = "survived"
 	Faults      = "faults" // in place of Survived, if the system failed
 	Failover    = "failover"
 	NotTested   = "not tested"
@@ -94,7 +94,7 @@ func (t Test) Answers() Answers {
 	}
 	label := Faults
 	if r.Verdict == record.Pass && len(r.DistinctFailures) == 0 && len(r.Scope.Injected)+disruptions(r).LeaderExits > 0 {
-		label = Survived
+		label = survived
 	}
 	a.Add(label, faults(r))
 	a.Add(Failover, failover(r))

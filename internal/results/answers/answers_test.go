@@ -66,7 +66,7 @@ func TestOnlyAPassHasSurvived(t *testing.T) {
 	r := checker.Report{Verdict: record.Pass, Stats: stats.Stats{Invoked: 1}, Scope: &record.Scope{
 		Injected: []string{"kill-leader"}, Injections: 2, Disruptions: &record.Disruptions{Kills: 2}}}
 	const text = "2 kills (none seen to hit a leader), 0 partitions and 0 membership changes; 2 injections of kill-leader"
-	require.Equal(t, text, textOf(Of("", r), Survived))
+	require.Equal(t, text, textOf(Of("", r), survived))
 	require.Equal(t, "none was measured", textOf(Of("", r), Failover))
 	r.DistinctFailures = []checker.Failure{{Verdict: record.Violation, Known: "link"}}
 	require.Equal(t, text, textOf(Of("", r), Faults))
@@ -78,7 +78,7 @@ func TestAVerdictOfAnEarlierReleaseClaimsNoCounts(t *testing.T) {
 	a := Of("", checker.Report{Verdict: record.Pass, Scope: &record.Scope{Injected: []string{"split"}},
 		Recovery: []stats.Recovery{{Fault: stats.LeaderExit, Count: 3, Median: time.Second, Longest: 2 * time.Second},
 			{Fault: "kill-all", Count: 1, Median: time.Minute}}})
-	require.Equal(t, "at least 3 planned leader exits; split", textOf(a, Survived))
+	require.Equal(t, "at least 3 planned leader exits; split", textOf(a, survived))
 	require.Equal(t, "median 1.0s, longest 2.0s after leader-exit", textOf(a, Failover))
 }
 

@@ -36,7 +36,7 @@ type Run struct {
 	Name        string        `json:"run"` // the name that commands accept: verify/20260102T030405Z
 	Dir         string        `json:"-"`
 	Started     time.Time     `json:"started"`
-	Verdict     string        `json:"verdict"` // a verdict, UnderWay or NotChecked
+	Verdict     string        `json:"verdict"` // a verdict, UnderWay or notChecked
 	Why         string        `json:"why,omitempty"`
 	System      string        `json:"system"`                // as given to --system
 	SystemName  string        `json:"system_name,omitempty"` // the name in the system file, if System is one
@@ -74,7 +74,7 @@ func (r Run) Called() string { return cmp.Or(r.SystemName, r.System) }
 // The values of Run.Verdict for a run that has no verdict.
 const (
 	UnderWay   = "under way"
-	NotChecked = "not judged" // killed before its check; `coup check` checks it
+	notChecked = "not judged" // killed before its check; `coup check` checks it
 )
 
 // Failed reports whether the run needs attention: it did not pass, and is no longer in progress.
@@ -226,9 +226,9 @@ func At(dir string) Run {
 	case !hasInfo && !isDir(dir):
 		return Run{}
 	case !hasInfo:
-		r.Verdict, r.Why = NotChecked, "the run has no readable record: it was killed, or its files are damaged"
+		r.Verdict, r.Why = notChecked, "the run has no readable record: it was killed, or its files are damaged"
 	default:
-		r.Verdict, r.Why = NotChecked, "the run was killed; use `coup check` to check what it recorded"
+		r.Verdict, r.Why = notChecked, "the run was killed; use `coup check` to check what it recorded"
 	}
 	return r
 }

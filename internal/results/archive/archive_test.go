@@ -32,12 +32,12 @@ func TestListHasWhatThereIs(t *testing.T) {
 	runs, err := List(results)
 	require.NoError(t, err)
 	require.Len(t, runs, 4)
-	require.Equal(t, NotChecked, runs[0].Verdict)
+	require.Equal(t, notChecked, runs[0].Verdict)
 	require.Contains(t, runs[0].Why, "damaged")
 	runs = runs[1:]
 	require.Equal(t, []string{"run/20261221T010203Z", "run/20261220T010203Z", "soak/20261219T010203Z-2"},
 		[]string{runs[0].Name, runs[1].Name, runs[2].Name})
-	require.Equal(t, NotChecked, runs[0].Verdict)
+	require.Equal(t, notChecked, runs[0].Verdict)
 	require.True(t, runs[0].Failed() && runs[1].Failed() && !runs[2].Failed())
 	require.Equal(t, []string{"split"}, runs[1].Faults)
 	require.Equal(t, "k1 is broken. And more.", runs[1].Why, "what gave the verdict")

@@ -38,12 +38,12 @@ func (g FailureGroup) Rate() string {
 	return fmt.Sprintf("%d of %d (%.0f%%)", g.Runs, g.Of, 100*float64(g.Runs)/float64(max(g.Of, 1)))
 }
 
-// GroupFailures groups runs by system and signature, with the latest failure first. runs must be ordered as by List.
+// groupFailures groups runs by system and signature, with the latest failure first. runs must be ordered as by List.
 // It omits the summary of a series, whose runs are listed themselves.
-func GroupFailures(runs []Run) []FailureGroup {
+func groupFailures(runs []Run) []FailureGroup {
 	groups, index, totals := []FailureGroup{}, map[[3]string]int{}, map[[2]string]int{}
 	for _, r := range runs {
-		if r.series || r.Verdict == UnderWay || r.Verdict == NotChecked {
+		if r.series || r.Verdict == UnderWay || r.Verdict == notChecked {
 			continue
 		}
 		totals[[2]string{r.System, r.Called()}]++
@@ -70,7 +70,7 @@ func GroupFailures(runs []Run) []FailureGroup {
 // Failures returns the entries of a record that have shown since a time, the most urgent first. It adds the groups of
 // the runs whose failures the record lacks, such as those of Go tests and those that precede it.
 func Failures(record *failurerecord.Record, runs []Run, since time.Time) []FailureGroup {
-	all, rest := []FailureGroup{}, GroupFailures(runs)
+	all, rest := []FailureGroup{}, groupFailures(runs)
 	for _, e := range record.Sorted(time.Time{}) {
 		if e.Last.At.Before(since) {
 			continue
@@ -102,7 +102,7 @@ func Observe(results string, record *failurerecord.Record, test *failurerecord.T
 	record.Observe(test)
 	earlier := sync.OnceValue(func() []FailureGroup {
 		runs, _ := List(results) // without them, the failure is new
-		return GroupFailures(slices.DeleteFunc(runs, func(r Run) bool {
+		return groupFailures(slices.DeleteFunc(runs, func(r Run) bool {
 			configuration := spec.Parse(r.command).Only(spec.Configuration).Key()
 			return !r.Started.Add(r.Length).Before(record.Since) || !configuration.Equal(test.Configuration(), test.Declared)
 		}))

@@ -24,7 +24,7 @@ func TestGroupFailuresCountsRunsOfTheSameSystem(t *testing.T) {
 	}
 	summary, running := run(7, "a", "outage"), run(8, "a")
 	summary.series, running.Verdict = true, UnderWay
-	groups := GroupFailures([]Run{running, summary, run(6, "a"), run(5, "a", "outage"), run(4, "b", "outage"), run(3, "a"),
+	groups := groupFailures([]Run{running, summary, run(6, "a"), run(5, "a", "outage"), run(4, "b", "outage"), run(3, "a"),
 		run(2, "a", "outage", "stale value")})
 	var rows [][]string
 	for _, g := range groups {

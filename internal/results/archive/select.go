@@ -39,7 +39,7 @@ func Select(results, names string, find func(results, name string) (dir string, 
 			}
 			switch {
 			case !matches:
-			case r.Verdict == UnderWay, r.Verdict == NotChecked:
+			case r.Verdict == UnderWay, r.Verdict == notChecked:
 				add(&without, r)
 			default:
 				add(&chosen, r)

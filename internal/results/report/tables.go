@@ -36,7 +36,7 @@ func Faults(r checker.Report) [][]string {
 		return r.Scope != nil && !slices.Contains(r.Scope.Operations, f) &&
 			!slices.ContainsFunc(r.Stats.Ops, func(s stats.OpStats) bool { return s.F == f && s.Invoked > 0 })
 	})
-	rows := [][]string{CoveredHeading(kinds...)}
+	rows := [][]string{coveredHeading(kinds...)}
 	counts := map[string]checker.FaultCount{}
 	for _, c := range r.Faults {
 		counts[c.Fault] = c
@@ -53,7 +53,7 @@ func Faults(r checker.Report) [][]string {
 		if c.Planned == 0 && c.Installed == 0 && c.Verdict == record.Pass {
 			continue // an optional fault of an adaptive run, which the scope lists as skipped
 		}
-		cells := Covered(row, fmt.Sprintf("%d/%d", c.Installed, attempts(c)), kinds...)
+		cells := covered(row, fmt.Sprintf("%d/%d", c.Installed, attempts(c)), kinds...)
 		cells[0] = cmp.Or(c.Title, row.Fault)
 		if took, known := recovery[row.Fault]; known {
 			cells = append(cells, seenAfter(took))
@@ -79,8 +79,8 @@ func Kinds(rows []progress.CoverageRow) []history.F {
 	return all.Kinds()
 }
 
-// CoveredHeading returns the header for the rows that Covered returns for the same operation types.
-func CoveredHeading(kinds ...history.F) []string {
+// coveredHeading returns the header for the rows that Covered returns for the same operation types.
+func coveredHeading(kinds ...history.F) []string {
 	cells := []string{"fault", "injected", "active"}
 	for _, f := range kinds {
 		cells = append(cells, f.String()+" ok")
@@ -88,8 +88,8 @@ func CoveredHeading(kinds ...history.F) []string {
 	return append(cells, "ok after")
 }
 
-// Covered returns the table row of the operations that succeeded under a fault.
-func Covered(row progress.CoverageRow, installed string, kinds ...history.F) []string {
+// covered returns the table row of the operations that succeeded under a fault.
+func covered(row progress.CoverageRow, installed string, kinds ...history.F) []string {
 	cells := []string{row.Fault, installed, format.Seconds(row.InForce)}
 	for _, f := range kinds {
 		c := row.Of(f)

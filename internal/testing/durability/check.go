@@ -74,7 +74,7 @@ func (m *Model) Guaranteed() State {
 		data := make([]byte, i.size)
 		for page := range pagesIn(i.size) {
 			oldest := n.versions[n.oldest(n.lastCommitted(), page, m.flushed)]
-			copy(data[page*PageSize:], slice(oldest.data, page*PageSize, PageSize))
+			copy(data[page*pageSize:], slice(oldest.data, page*pageSize, pageSize))
 		}
 		state[name] = Entry{n.isDir(), i.mode, data}
 	}
@@ -213,9 +213,9 @@ func (m *Model) cuts(n *inode, lost []*record) []int {
 // check checks one file or directory, assuming that exactly its records before a time have survived, and that
 // the device was last flushed at another time.
 func (n *inode) check(rules Rules, cut, flushed int, e Entry) (o Outcomes, err error) {
-	kept, unit := 1, PageSize // an append can be cut short at multiples of unit
+	kept, unit := 1, pageSize // an append can be cut short at multiples of unit
 	if rules == POSIX {
-		unit = SectorSize
+		unit = sectorSize
 	}
 	for kept < len(n.images) && n.images[kept].record.time < cut {
 		kept++
@@ -241,8 +241,8 @@ func (n *inode) check(rules Rules, cut, flushed int, e Entry) (o Outcomes, err e
 	}
 	o |= TornAppend.when(!exact)
 
-	for offset := 0; offset < size; offset += SectorSize {
-		sector, page := slice(e.Data, offset, SectorSize), offset/PageSize
+	for offset := 0; offset < size; offset += sectorSize {
+		sector, page := slice(e.Data, offset, sectorSize), offset/pageSize
 		oldest := n.oldest(kept-1, page, flushed)
 		for _, d := range slices.Backward(n.doubtful) {
 			if d.page == page && d.carried == oldest {
@@ -273,6 +273,6 @@ func (n *inode) check(rules Rules, cut, flushed int, e Entry) (o Outcomes, err e
 	return o | TornOverwrite.when(o&KeptData != 0 && o&LostOverwrite != 0), nil
 }
 
-var zeroSector [SectorSize]byte
+var zeroSector [sectorSize]byte
 
 func isZero(p []byte) bool { return bytes.Equal(p, zeroSector[:len(p)]) }

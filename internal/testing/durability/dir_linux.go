@@ -66,8 +66,8 @@ func (d *Dir) Apply(op Op) (err error) {
 
 // pageAligned returns a copy of data that starts at a page boundary, as O_DIRECT requires.
 func pageAligned(data []byte) []byte {
-	buffer := make([]byte, len(data)+PageSize)
-	start := -uintptr(unsafe.Pointer(&buffer[0])) % PageSize
+	buffer := make([]byte, len(data)+pageSize)
+	start := -uintptr(unsafe.Pointer(&buffer[0])) % pageSize
 	return append(buffer[start:start], data...)
 }
 

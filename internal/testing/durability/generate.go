@@ -12,9 +12,9 @@ var weights = [numKinds]int{Open: 6, OpenTrunc: 3, OpenSync: 1, OpenDirect: 4, C
 	Allocate: 2, PunchHole: 3, Fsync: 4, Fdatasync: 4, FsyncDir: 2, FdatasyncDir: 1, Mkdir: 3, Remove: 3, Rename: 8,
 	RenameDir: 4, Link: 3, Chmod: 3, Syncfs: 1, WriteInFsync: 3, FailedFsync: 3, Restart: 1}
 
-// Generate returns a random sequence of operations that are valid on an empty file system. It uses every kind except
+// generate returns a random sequence of operations that are valid on an empty file system. It uses every kind except
 // those in skip.
-func Generate(random *rand.Rand, rules Rules, skip []Kind) []Op {
+func generate(random *rand.Rand, rules Rules, skip []Kind) []Op {
 	var kinds []Kind
 	for kind := range numKinds {
 		// Each sequence omits some kinds, so that it combines the others more often.
@@ -22,7 +22,7 @@ func Generate(random *rand.Rand, rules Rules, skip []Kind) []Op {
 			kinds = append(kinds, slices.Repeat([]Kind{kind}, weights[kind])...)
 		}
 	}
-	m := NewModel(rules)
+	m := newModel(rules)
 	var ops []Op
 	add := func(count int, kinds ...Kind) {
 		for tries, end := 0, len(ops)+count; len(ops) < end && tries < 20*count; tries++ {
@@ -50,7 +50,7 @@ func Generate(random *rand.Rand, rules Rules, skip []Kind) []Op {
 	if random.IntN(6) == 0 { // replace a file without syncing it, commit the journal, and perhaps go on
 		target := pick(random, "a", "b")
 		try(Op{Kind: Close}, Op{Kind: Open, Path: target}, Op{Kind: Close}, Op{Kind: Open, Path: "new"},
-			Op{Kind: Write, Length: int64(1 + random.IntN(3*PageSize))}, Op{Kind: Rename, Path: "new", To: target},
+			Op{Kind: Write, Length: int64(1 + random.IntN(3*pageSize))}, Op{Kind: Rename, Path: "new", To: target},
 			Op{Kind: FsyncDir, Path: "."})
 		add(pick(random, 0, 0, 4), kinds...)
 	}
@@ -76,7 +76,7 @@ func (m *Model) randomOp(random *rand.Rand, kind Kind) Op {
 		size = len(f.data())
 	}
 	position := func() int64 {
-		return int64(pick(random, 0, size, size, random.IntN(size+1), PageSize*random.IntN(4), random.IntN(3*PageSize)))
+		return int64(pick(random, 0, size, size, random.IntN(size+1), pageSize*random.IntN(4), random.IntN(3*pageSize)))
 	}
 	switch kind {
 	case Open, OpenTrunc, OpenSync, OpenDirect:
@@ -86,9 +86,9 @@ func (m *Model) randomOp(random *rand.Rand, kind Kind) Op {
 		}
 	case Write, WriteInFsync, Allocate, PunchHole:
 		op.Offset = position()
-		op.Length = int64(pick(random, 1+random.IntN(400), 1+random.IntN(2*PageSize), PageSize, 2*PageSize))
+		op.Length = int64(pick(random, 1+random.IntN(400), 1+random.IntN(2*pageSize), pageSize, 2*pageSize))
 		if kind == Write && m.handles[op.Handle].direct {
-			op.Offset, op.Length = op.Offset/PageSize*PageSize, int64(pagesIn(int(op.Length)))*PageSize
+			op.Offset, op.Length = op.Offset/pageSize*pageSize, int64(pagesIn(int(op.Length)))*pageSize
 		}
 	case Truncate:
 		op.Length = pick(random, 0, position(), position(), int64(random.IntN(size+1)))

@@ -124,8 +124,8 @@ type binding struct {
 	target *inode
 }
 
-// NewModel returns the model of an empty file system.
-func NewModel(rules Rules) *Model {
+// newModel returns the model of an empty file system.
+func newModel(rules Rules) *Model {
 	m := &Model{rules: rules, moves: &inode{}, earlySizes: rules == Ext4}
 	m.root = m.newInode(true)
 	return m
@@ -174,7 +174,7 @@ func (m *Model) Apply(op Op) bool {
 		m.restart()
 		return true
 	case Close, Write, WriteInFsync, Truncate, Allocate, PunchHole, Fsync, Fdatasync, FailedFsync:
-		return m.handles[op.Handle].file != nil && op.Offset+op.Length <= MaxFileSize && m.applyToFile(op)
+		return m.handles[op.Handle].file != nil && op.Offset+op.Length <= maxFileSize && m.applyToFile(op)
 	case Syncfs:
 		for _, n := range m.inodes {
 			m.syncFile(n, false)
@@ -239,14 +239,14 @@ func (m *Model) applyToFile(op Op) bool {
 	case Write:
 		// O_SYNC covers only the pages of the write itself, which the model does not distinguish from others.
 		if from == to || h.sync && (f.dirty != [maxPages]bool{} || h.hasError()) ||
-			h.direct && (from%PageSize != 0 || to%PageSize != 0) {
+			h.direct && (from%pageSize != 0 || to%pageSize != 0) {
 			return false
 		}
 		m.write(f, from, op.Data(), h.direct)
 		if h.sync {
 			m.syncFile(f, false)
 		} else if h.direct && m.rules != POSIX {
-			m.writeDirect(f, from/PageSize, to/PageSize)
+			m.writeDirect(f, from/pageSize, to/pageSize)
 		}
 	case WriteInFsync:
 		if from == to || h.sync || h.direct || h.hasError() {
@@ -388,18 +388,18 @@ func resized(data []byte, size int) []byte {
 }
 
 // pagesIn returns the number of pages that a size occupies.
-func pagesIn(size int) int { return (size + PageSize - 1) / PageSize }
+func pagesIn(size int) int { return (size + pageSize - 1) / pageSize }
 
 // write changes the page cache. For the part of an append that goes into a block that the file already has, ext4
 // journals the new size at once, and a commit does not wait for the data.
 func (m *Model) write(f *inode, offset int, p []byte, direct bool) {
-	extends, last := offset+len(p) > len(f.data()), len(f.data())/PageSize
+	extends, last := offset+len(p) > len(f.data()), len(f.data())/pageSize
 	data := resized(f.data(), max(len(f.data()), offset+len(p)))
 	copy(data[offset:], p)
-	if extends && m.earlySizes && !direct && offset/PageSize <= last && f.blocks[last] >= inFlight {
+	if extends && m.earlySizes && !direct && offset/pageSize <= last && f.blocks[last] >= inFlight {
 		next := m.newMapping(f, data)
 		before := next.size
-		if next.size = min(len(data), (last+1)*PageSize); next.size < len(data) {
+		if next.size = min(len(data), (last+1)*pageSize); next.size < len(data) {
 			next.unsure = sizeRange{before, next.size}
 		}
 	} else {
@@ -408,7 +408,7 @@ func (m *Model) write(f *inode, offset int, p []byte, direct bool) {
 	if extends {
 		f.extended = m.clock
 	}
-	for page := offset / PageSize; page < pagesIn(offset+len(p)); page++ {
+	for page := offset / pageSize; page < pagesIn(offset+len(p)); page++ {
 		f.dirty[page], f.failed[page] = true, false
 	}
 }
@@ -428,9 +428,9 @@ func (m *Model) writeDirect(f *inode, first, end int) {
 		}
 		f.blocks[page], f.dirty[page] = written, false
 	}
-	if allocated != nil || end*PageSize > f.image().size {
+	if allocated != nil || end*pageSize > f.image().size {
 		next := m.newMapping(f, f.data())
-		next.size = max(next.size, end*PageSize)
+		next.size = max(next.size, end*pageSize)
 		for _, page := range allocated {
 			f.carry(page)
 		}
@@ -468,10 +468,10 @@ func (m *Model) truncate(f *inode, size int) {
 		m.extend(f, size)
 		return
 	}
-	if next.size = size; size%PageSize != 0 {
-		m.zeroPartOf(f, size/PageSize, true)
-		if f.blocks[size/PageSize] == written {
-			f.rewritten[size/PageSize] = len(f.images) - 1
+	if next.size = size; size%pageSize != 0 {
+		m.zeroPartOf(f, size/pageSize, true)
+		if f.blocks[size/pageSize] == written {
+			f.rewritten[size/pageSize] = len(f.images) - 1
 		}
 	}
 }
@@ -479,7 +479,7 @@ func (m *Model) truncate(f *inode, size int) {
 // extend makes the latest record increase the size on disk. XFS first writes the pages that the new size uncovers.
 func (m *Model) extend(f *inode, size int) {
 	if m.rules == XFS {
-		for page := f.image().size / PageSize; page < pagesIn(size); page++ {
+		for page := f.image().size / pageSize; page < pagesIn(size); page++ {
 			if f.dirty[page] || f.blocks[page] == written {
 				if f.flushed {
 					f.doubtful = append(f.doubtful, doubt{page, f.image().base, f.image().oldest[page]})
@@ -513,7 +513,7 @@ func (m *Model) zeroPartOf(f *inode, page int, truncates bool) {
 func (m *Model) allocate(f *inode, from, to int) {
 	grows := to > len(f.data())
 	next := m.newMapping(f, resized(f.data(), max(len(f.data()), to)))
-	for page := from / PageSize; page < pagesIn(to); page++ {
+	for page := from / pageSize; page < pagesIn(to); page++ {
 		f.blocks[page] = max(f.blocks[page], unwritten)
 	}
 	if to > next.size && (grows || m.rules != XFS) {
@@ -526,8 +526,8 @@ func (m *Model) punchHole(f *inode, from, to int) {
 	clear(data[from:to])
 	f.punched, f.flushed = append(f.punched, to), true
 	next := m.newMapping(f, data)
-	for page := from / PageSize; page < pagesIn(to); page++ {
-		if page*PageSize < from || (page+1)*PageSize > to {
+	for page := from / pageSize; page < pagesIn(to); page++ {
+		if page*pageSize < from || (page+1)*pageSize > to {
 			m.zeroPartOf(f, page, false)
 			continue
 		}

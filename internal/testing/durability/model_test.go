@@ -21,8 +21,8 @@ func TestCheck(t *testing.T) {
 	}
 	fsync, syncRoot := Op{Kind: Fsync}, Op{Kind: FdatasyncDir, Path: "."}
 	direct := Op{Kind: OpenDirect, Path: "a"}
-	overwriteAndSyncAnother := []Op{direct, {Kind: Open, Path: "b", Handle: 1}, write(0, PageSize, 1), fsync,
-		write(0, PageSize, 2), {Kind: Fdatasync, Handle: 1}}
+	overwriteAndSyncAnother := []Op{direct, {Kind: Open, Path: "b", Handle: 1}, write(0, pageSize, 1), fsync,
+		write(0, pageSize, 2), {Kind: Fdatasync, Handle: 1}}
 	replace := []Op{{Kind: Open, Path: "b", Handle: 1}, open, write(0, 10, 1), {Kind: Rename, Path: "a", To: "b"},
 		syncRoot}
 	appendAndCommit := []Op{open, write(0, 10, 1), fsync, write(10, 10, 2), syncRoot}
@@ -36,8 +36,8 @@ func TestCheck(t *testing.T) {
 			[]State{{"a": file(run(100, 2))}},
 			[]State{{}, {"a": file()}, {"a": file(run(100, 0))}, {"a": file(run(600, 1))}}},
 		"ext4 tears an append only at a page boundary": {Ext4,
-			[]Op{open, write(0, 500, 1), fsync, write(500, 30, 2), write(530, PageSize, 3)},
-			[]State{{"a": file(run(500, 1), run(30, 2))}, {"a": file(run(500, 1), run(30, 2), run(PageSize-530, 3))}},
+			[]Op{open, write(0, 500, 1), fsync, write(500, 30, 2), write(530, pageSize, 3)},
+			[]State{{"a": file(run(500, 1), run(30, 2))}, {"a": file(run(500, 1), run(30, 2), run(pageSize-530, 3))}},
 			[]State{{"a": file(run(500, 1), run(12, 2))}}},
 		"POSIX tears an append at a sector boundary": {POSIX,
 			[]Op{open, write(0, 500, 1), fsync, write(500, 30, 2)},
@@ -60,10 +60,10 @@ func TestCheck(t *testing.T) {
 			[]State{{"b": file(run(10, 1))}, {"b": file()}},
 			[]State{{"b": file(run(10, 0))}, {}}},
 		"ext4 may commit a hole without the zeros in a part of a page": {Ext4,
-			[]Op{open, write(0, 2*PageSize, 1), fsync, {Kind: PunchHole, Length: PageSize + SectorSize}, syncRoot},
-			[]State{{"a": file(run(PageSize, 0), run(PageSize, 1))},
-				{"a": file(run(PageSize+SectorSize, 0), run(PageSize-SectorSize, 1))}},
-			[]State{{"a": file(run(2*PageSize, 1))}}},
+			[]Op{open, write(0, 2*pageSize, 1), fsync, {Kind: PunchHole, Length: pageSize + sectorSize}, syncRoot},
+			[]State{{"a": file(run(pageSize, 0), run(pageSize, 1))},
+				{"a": file(run(pageSize+sectorSize, 0), run(pageSize-sectorSize, 1))}},
+			[]State{{"a": file(run(2*pageSize, 1))}}},
 		"an fsync after the rename saves the data": {Ext4, append(slices.Clip(replace), fsync),
 			[]State{{"b": file(run(10, 1))}},
 			[]State{{"b": file(run(10, 0))}}},
@@ -71,8 +71,8 @@ func TestCheck(t *testing.T) {
 			[]State{{"a": file(run(10, 1), run(10, 0))}, {"a": file(run(10, 1), run(10, 2))}},
 			[]State{{"a": file(run(10, 1))}}},
 		"ext4 may commit the size up to the end of that block": {Ext4,
-			[]Op{open, write(0, 10, 1), fsync, write(10, PageSize, 2), syncRoot},
-			[]State{{"a": file(run(10, 1), run(PageSize-10, 0))}, {"a": file(run(10, 1))}},
+			[]Op{open, write(0, 10, 1), fsync, write(10, pageSize, 2), syncRoot},
+			[]State{{"a": file(run(10, 1), run(pageSize-10, 0))}, {"a": file(run(10, 1))}},
 			[]State{{"a": file(run(9, 1))}}},
 		"XFS commits no size ahead of the data": {XFS, appendAndCommit,
 			[]State{{"a": file(run(10, 1))}, {"a": file(run(10, 1), run(10, 2))}},
@@ -82,18 +82,18 @@ func TestCheck(t *testing.T) {
 			[]State{{"d": {Dir: true}}},
 			[]State{{}}},
 		"a sync of another file flushes a direct overwrite": {Ext4, overwriteAndSyncAnother,
-			[]State{{"a": file(run(PageSize, 2)), "b": file()}},
-			[]State{{"a": file(run(PageSize, 1)), "b": file()}}},
+			[]State{{"a": file(run(pageSize, 2)), "b": file()}},
+			[]State{{"a": file(run(pageSize, 1)), "b": file()}}},
 		"POSIX does not promise that": {POSIX, overwriteAndSyncAnother,
-			[]State{{"a": file(run(PageSize, 1))}}, nil},
+			[]State{{"a": file(run(pageSize, 1))}}, nil},
 		"a commit flushes a direct overwrite": {Ext4,
-			[]Op{direct, write(0, PageSize, 1), fsync, write(0, PageSize, 2), {Kind: Mkdir, Path: "d"}},
-			[]State{{"a": file(run(512, 1), run(PageSize-512, 2))}, {"a": file(run(PageSize, 2)), "d": {Dir: true}}},
-			[]State{{"a": file(run(PageSize, 1)), "d": {Dir: true}}}},
+			[]Op{direct, write(0, pageSize, 1), fsync, write(0, pageSize, 2), {Kind: Mkdir, Path: "d"}},
+			[]State{{"a": file(run(512, 1), run(pageSize-512, 2))}, {"a": file(run(pageSize, 2)), "d": {Dir: true}}},
+			[]State{{"a": file(run(pageSize, 1)), "d": {Dir: true}}}},
 		"a direct append needs only the journal": {Ext4,
-			[]Op{direct, write(0, PageSize, 1), syncRoot},
-			[]State{{"a": file(run(PageSize, 1))}},
-			[]State{{"a": file()}, {"a": file(run(PageSize, 0))}}},
+			[]Op{direct, write(0, pageSize, 1), syncRoot},
+			[]State{{"a": file(run(pageSize, 1))}},
+			[]State{{"a": file()}, {"a": file(run(pageSize, 0))}}},
 		"an fsync does not cover a write that overlaps it": {Ext4,
 			[]Op{open, write(0, 10, 1), {Kind: WriteInFsync, Offset: 10, Length: 10, Fill: 2}},
 			[]State{{"a": file(run(10, 1))}, {"a": file(run(10, 1), run(10, 2))}},
@@ -114,7 +114,7 @@ func TestCheck(t *testing.T) {
 			[]State{{}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := NewModel(c.rules)
+			m := newModel(c.rules)
 			for _, op := range c.ops {
 				require.True(t, m.Apply(op), "%v", op)
 			}
@@ -158,7 +158,7 @@ func TestRunFindsAndShrinksIgnoredSyncs(t *testing.T) {
 	for _, rules := range []Rules{Ext4, POSIX, XFS} {
 		config := func(ignores Kind) Config {
 			return Config{Rules: rules, Sequences: 300, Exact: true,
-				New: func() (FileSystem, error) { return faulty{NewModel(rules), ignores}, nil }}
+				New: func() (FileSystem, error) { return faulty{newModel(rules), ignores}, nil }}
 		}
 		correct := config(numKinds)
 		_, err := Run(correct)

@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	// SectorSize is the unit that a disk writes atomically.
-	SectorSize = 512
-	// PageSize is the unit in which the kernel tracks unsynced data and allocates blocks.
-	PageSize = 4096
-	// MaxFileSize is the size of the largest file that a Model supports.
-	MaxFileSize = maxPages * PageSize
+	// sectorSize is the unit that a disk writes atomically.
+	sectorSize = 512
+	// pageSize is the unit in which the kernel tracks unsynced data and allocates blocks.
+	pageSize = 4096
+	// maxFileSize is the size of the largest file that a Model supports.
+	maxFileSize = maxPages * pageSize
 	// Handles is the number of files that a sequence can have open at once.
 	Handles = 4
 

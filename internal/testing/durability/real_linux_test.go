@@ -117,7 +117,7 @@ func (e *loop) background(chance *rand.Rand) error {
 	for _, file := range e.Files {
 		if file != nil && chance.IntN(2) == 0 {
 			const writeAndWait = unix.SYNC_FILE_RANGE_WRITE | unix.SYNC_FILE_RANGE_WAIT_AFTER
-			offset, length := chance.Int64N(3)*PageSize, chance.Int64N(3)*PageSize
+			offset, length := chance.Int64N(3)*pageSize, chance.Int64N(3)*pageSize
 			if err := unix.SyncFileRange(int(file.Fd()), offset, length, writeAndWait); err != nil {
 				return err
 			}

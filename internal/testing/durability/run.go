@@ -72,7 +72,7 @@ func Run(c Config) (Stats, error) {
 	}
 	missing := c.Want
 	for seed := first; stats.Sequences < sequences; seed++ {
-		ops := Generate(rand.New(rand.NewPCG(seed, 0)), c.Rules, c.Skip)
+		ops := generate(rand.New(rand.NewPCG(seed, 0)), c.Rules, c.Skip)
 		outcomes, minimal, err := c.try(ops, seed)
 		if err != nil {
 			Shrink(ops, func(ops []Op) bool {
@@ -107,7 +107,7 @@ func (c Config) try(ops []Op, seed uint64) (outcomes Outcomes, minimal bool, err
 	if err != nil {
 		return 0, false, err
 	}
-	m := NewModel(c.Rules)
+	m := newModel(c.Rules)
 	m.earlySizes = m.earlySizes && !c.LateSizes
 	var log strings.Builder
 	for _, op := range ops {

@@ -219,7 +219,7 @@ func (c *Configuration) apply(change Change) error {
 		return refuse("this change takes no address")
 	}
 	if !fits(change.Address) {
-		return refuse(fmt.Sprintf("its address must be valid UTF-8 of at most %d bytes", MaxAddress))
+		return refuse(fmt.Sprintf("its address must be valid UTF-8 of at most %d bytes", maxAddress))
 	}
 	switch change.Op {
 	case Add, AddLearner, AddReadOnly:
@@ -274,10 +274,10 @@ func (c *Configuration) apply(change Change) error {
 	return nil
 }
 
-// MaxAddress is the maximum length of an address, in bytes.
-const MaxAddress = 1024
+// maxAddress is the maximum length of an address, in bytes.
+const maxAddress = 1024
 
-func fits(address string) bool { return len(address) <= MaxAddress && utf8.ValidString(address) }
+func fits(address string) bool { return len(address) <= maxAddress && utf8.ValidString(address) }
 
 // place sets a node's address, unless that is empty. It changes the map, so c must be a clone.
 func (c *Configuration) place(id NodeID, address string) {

@@ -48,7 +48,7 @@ func TestRefusedChanges(t *testing.T) {
 		{[]Change{{Op: Move, Node: "x", Address: "h"}}, "it is not a member of this cluster"},
 		{[]Change{{Op: Remove, Node: "a", Address: "h"}}, "this change takes no address"},
 		{[]Change{{Op: Add, Node: "x", Address: "\xff"}}, "its address must be valid UTF-8 of at most 1024 bytes"},
-		{[]Change{{Op: Move, Node: "a", Address: strings.Repeat("h", MaxAddress+1)}}, "its address must be valid UTF-8 of at most 1024 bytes"},
+		{[]Change{{Op: Move, Node: "a", Address: strings.Repeat("h", maxAddress+1)}}, "its address must be valid UTF-8 of at most 1024 bytes"},
 	} {
 		t.Run(fmt.Sprint(k.changes), func(t *testing.T) {
 			before := clone(c)

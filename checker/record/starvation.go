@@ -9,8 +9,9 @@ import (
 const MaxExtension = 2
 
 // BlameStarvation returns a sentence that blames a delay of length took on a lack of CPU time, or "" if the delay is
-// confirmed. starved is how much of it the nodes lost. Less than a tenth explains nothing. Otherwise the rest must still
-// reach the limit. Nodes that lost more than an extension makes up for may miss every timeout, however long coup waits.
+// confirmed. starved is how much of it the nodes lost. Less than a tenth explains nothing. Otherwise the rest must
+// still reach the limit. Nodes that lost more than an extension makes up for may miss every timeout, however long coup
+// waits.
 func BlameStarvation(starved, took, limit time.Duration) string {
 	rest := took - starved
 	if starved <= 0 || starved < took/10 || rest >= limit && starved <= MaxExtension*rest {

@@ -36,9 +36,9 @@ func (p *Project) OwnsVolumes(owners []string, o Options) bool {
 	return len(owners) > 0 && len(hasVolume) == len(owners)
 }
 
-// sharedDataMount returns the mount that has the data directory of a service, if it has that of other nodes too. A power
-// loss is impossible there, so each of them can get a volume of its own instead. That is not safe if anything else uses
-// the mount, such as a sidecar or a job that prepares it.
+// sharedDataMount returns the mount that has the data directory of a service, if it has that of other nodes too. A
+// power loss is impossible there, so each of them can get a volume of its own instead. That is not safe if anything
+// else uses the mount, such as a sidecar or a job that prepares it.
 func (p *Project) sharedDataMount(service string, owners []string, o Options) (found mount, ok bool) {
 	for _, m := range p.mountsOf(service) {
 		if within(m.target, o.Data) && len(m.target) > len(found.target) {
@@ -164,8 +164,8 @@ func (p *Project) users(m mount) (count int) {
 	return count
 }
 
-// reaches reports whether other has files of m. A mount of the whole project is for its code, and does not count for the
-// directories below.
+// reaches reports whether other has files of m. A mount of the whole project is for its code, and does not count for
+// the directories below.
 func (p *Project) reaches(other, m mount) bool {
 	above := within(other.source, m.source) && !within(other.source, p.tool.dir)
 	return other.kind == m.kind && (within(m.source, other.source) || above)

@@ -160,12 +160,15 @@ func TestWorkloads(t *testing.T) {
 	generated(t, "docs/reference/workloads.md", "workloads", table)
 }
 
+// nameless lists the packages that --system cannot name, because other settings select them.
+var nameless = []string{"systems/endpoints", "systems/inprocess", "systems/sqlclient"}
+
 func TestSystems(t *testing.T) {
 	table := source(t, "systems/builtin")["systems/builtin/builtin.go"]
 	found := 0
 	for file, text := range source(t, "systems/*") {
 		dir := path.Dir(file)
-		if !regexp.MustCompile(`(?m)^func \([^)]*\) Connect\(`).MatchString(text) {
+		if !regexp.MustCompile(`(?m)^func \([^)]*\) Connect\(`).MatchString(text) || slices.Contains(nameless, dir) {
 			continue
 		}
 		found++

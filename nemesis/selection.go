@@ -209,6 +209,9 @@ func (s Selection) On(c cluster.Cluster) (faults []Fault, left []LeftOut, err er
 	if len(s.faults) == 0 && len(s.ambient) > 0 && !cluster.IsSequential(c) && !slices.ContainsFunc(s.ambient, s.Named) {
 		return nil, nil, faultlist.ErrNothingLeft
 	}
+	if own := s.Script(); own != nil && len(own.Steps) == 0 {
+		return nil, nil, fmt.Errorf("%[1]s needs a value: write %[1]s=FILE", ScriptFault)
+	}
 	for _, f := range s.ambient {
 		if err := f.Check(c); err != nil && s.named[f.Name] {
 			return nil, nil, err

@@ -52,8 +52,8 @@ func relaxedSince(recorded, replayed string, f checker.Failure) string {
 	return cmp.Or(relaxed(before.Check, now.Check, f), redefined(before, now))
 }
 
-// redefined names a table of the system file that defined a fault of the recorded run, and has changed. It returns "" if
-// there is none.
+// redefined names a table of the system file that defined a fault of the recorded run, and has changed. It returns ""
+// if there is none.
 func redefined(before, now rundir.Info) string {
 	for _, key := range slices.Sorted(maps.Keys(before.Check.Definitions)) {
 		_, name, _ := strings.Cut(key, ".") // empty for stop, which many faults use

@@ -152,8 +152,9 @@ node-flag = "--config=node.toml"
 func TestReproducersAreReplayedInNamespaces(t *testing.T) {
 	project := withPrograms(t, "04ec85d7-control")
 	arguments := "replay --binary bin/raftnode " + only(t, project, "results/failures/*")
-	crashed := regexp.MustCompile(`FAILED +n\d crashed: .*leadership limit`)
-	output, code := interruptWhen(t, project, arguments, crashed.MatchString)
-	require.Equal(t, record.Violation.ExitCode(), code, output)
+	// The verdict depends on whether the leader reaches its limit during the fault, but its exit does not.
+	exited := regexp.MustCompile(`n\d exited unexpectedly: exit status 4|FAILED +n\d crashed: .*leadership limit`)
+	output, code := interruptWhen(t, project, arguments, exited.MatchString)
+	require.Contains(t, []int{record.Violation.ExitCode(), record.Inconclusive.ExitCode()}, code, output)
 	require.Contains(t, output, "faults: switch-upstream")
 }

@@ -66,7 +66,7 @@ var label = regexp.MustCompile(`(?i)(?:(?:password|passwd|pass|pwd|secret|token|
 func (v *value) find(text string) (found []span) {
 	if !v.distinctive {
 		return slices.DeleteFunc(occurrences(text, v.text), func(at span) bool {
-			return at.to < len(text) && isAlphanumeric(rune(text[at.to])) || !label.MatchString(text[max(0, at.from-32):at.from])
+			return at.to < len(text) && isAlphanumeric(rune(text[at.to])) || !v.isLabeledBy(text[:at.from])
 		})
 	}
 	if !v.mayBeIn(text) {
@@ -85,6 +85,13 @@ func (v *value) find(text string) (found []span) {
 	return found
 }
 
+// isLabeledBy reports whether the text before an occurrence ends in a label, or in the name of the variable.
+func (v *value) isLabeledBy(before string) bool {
+	name := strings.TrimRight(before, `\"' :=`)
+	return v.name != "" && strings.HasSuffix(name, v.name) && strings.ContainsAny(before[len(name):], ":=") ||
+		label.MatchString(before[max(0, len(before)-32):])
+}
+
 func (v *value) mayBeIn(text string) bool {
 	return slices.ContainsFunc(v.hints, func(parts []string) bool {
 		return !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(text, part) })
@@ -95,9 +102,14 @@ func (v *value) mayBeIn(text string) bool {
 // lists, and skip variables, placeholders and masks.
 var (
 	userInfo     = regexp.MustCompile(`^[^\s:/"'@,\[]*:([^\s/"\\<>$*{\[][^\s/"\\<>]*)@`)
+	withSlash    = regexp.MustCompile(`^[\w.%+-]*:([^\s/"\\<>$*{\[@][^\s"\\<>@,]*)@`)
+	port         = regexp.MustCompile(`^\d{2,5}[/?#,;|')]`)
 	portInList   = regexp.MustCompile(`^\d+[,;|')]`)
 	settingValue = regexp.MustCompile(`^(?:'([^'\n]+)'|"([^\s",:}\]][^"\n]*)"|([^\s&"'$\\*{\[<=/,;)][^\s&"'\\,;)}\]]*))`)
 )
+
+// mysqlLogin matches a login in the format of Go's MySQL driver. The group is the password.
+var mysqlLogin = regexp.MustCompile(`\w:([^\s/"'\\$*{\[][^\s"'\\]*?)@(?:tcp|unix)\(`)
 
 // labeledPasswords finds the passwords of URLs and connection strings. It runs on every log line, so it applies the
 // patterns only where they can match.
@@ -105,9 +117,19 @@ func labeledPasswords(text string) (found []span) {
 	if strings.Contains(text, "@") {
 		for _, at := range occurrences(text, "://") {
 			m := userInfo.FindStringSubmatchIndex(text[at.to:])
+			if m == nil {
+				if m = withSlash.FindStringSubmatchIndex(text[at.to:]); m != nil && port.MatchString(text[at.to+m[2]:]) {
+					continue
+				}
+			}
 			if m != nil && !portInList.MatchString(text[at.to+m[2]:]) {
 				found = append(found, span{at.to + m[2], at.to + m[3]})
 			}
+		}
+	}
+	if strings.Contains(text, "@tcp(") || strings.Contains(text, "@unix(") {
+		for _, m := range mysqlLogin.FindAllStringSubmatchIndex(text, -1) {
+			found = append(found, span{m[2], m[3]})
 		}
 	}
 	for end := 0; ; {

@@ -117,9 +117,23 @@ func Keep(phrases ...string) {
 }
 
 var (
-	// secretName matches the names of variables that commonly hold a secret.
-	secretName = regexp.MustCompile(`(?i)(PASSWORD|PASSWD|PASSPHRASE|(^|_)PASS|_PWD?|SECRET|TOKEN|(_|API|ACCESS)KEY|` +
-		`_KEY_BASE|_AUTH|CREDENTIALS?|_COOKIE)(_?\d+)?$`)
+	// secretEnding matches the names of variables that end in a word for a secret.
+	secretEnding = regexp.MustCompile(`(?i)(PASSWORD|PASSWD|PASSPHRASE|(^|_)PASS|_PWD?|SECRET|TOKEN|(_|API|ACCESS)KEY|` +
+		`_KEY_BASE|_AUTH|CREDENTIALS?|_COOKIE)(_?V?\d+)?$`)
+	// secretWord matches such a word anywhere in a name. The group is the rest of the name.
+	secretWord = regexp.MustCompile(`(?i)(?:PASS(?:WORD|WD|PHRASE)?|[A-Z_]PWD|_PW|SECRET|TOKEN|CREDENTIAL|` +
+		`(?:API|ACCESS|PRIVATE|SECRET|MASTER|SIGNING|ENCRYPTION)_?KEY)S?\d*([_.-].*)?$`)
+	// lookalike matches the words that only seem to name a secret.
+	lookalike = regexp.MustCompile(`(?i)(BY|COM|ASK|MULTI)PASS|OLDPWD`)
+	// property matches the words that make a variable describe a secret, as in TOKEN_TTL, instead of holding it.
+	property = regexp.MustCompile(`(?i)[_.-](FILE|FILENAME|PATH|DIR|URL|URI|ENDPOINT|HOST|PORT|NAME|USER|USERNAME|ENV|` +
+		`TTL|TIMEOUT|EXPIRY|EXPIRES|EXPIRATION|LIFETIME|INTERVAL|AGE|SECONDS|MS|LENGTH|SIZE|COUNT|LIMIT|MIN|MAX|RATE|` +
+		`TYPE|MODE|METHOD|FORMAT|ALGORITHM|ENCRYPTION|POLICY|HEADER|PREFIX|ISSUER|AUDIENCE|PROVIDER|BACKEND|STORE|` +
+		`COMMAND|ENABLED|REQUIRED)S?([_.-]|$)`)
+	// urlPassword matches what follows "://" in the value of a variable, where a password may have any character.
+	urlPassword = regexp.MustCompile(`^[^\s:/@\[]*:([^\s$*{\[]\S*)@`)
+	// dataSource matches a value in the format of Go's MySQL driver, user:password@tcp(host)/database.
+	dataSource = regexp.MustCompile(`^[\w.-]+:((?:[^\s$*{\[/]|/[^/]).*)@(?:\w+\(.*\)|tcp|unix)?/`)
 	// notSecret matches switches, paths, placeholders and references to other variables.
 	notSecret = regexp.MustCompile(`^(?:(?i:true|false|yes|no|on|off|none|null)|\d{1,5}|[.~]*(/[a-z0-9_.-]+)+|` +
 		`\$\{?[A-Z_]+\}?|.*\{[a-z_]+\}.*)$`)
@@ -127,15 +141,42 @@ var (
 	ordinary = regexp.MustCompile(`^(?s:.{0,7}|[A-Z]?[a-z_. -]{1,11}|[A-Z_]{1,11}|\d{1,11})$`)
 )
 
+// isSecretName reports whether a variable with this name commonly holds a secret.
+func isSecretName(name string) bool {
+	m := secretWord.FindStringSubmatch(lookalike.ReplaceAllString(name, "-"))
+	return secretEnding.MatchString(name) || m != nil && !property.MatchString(m[1])
+}
+
+// passwordsIn returns the passwords of the URLs and connection strings in the value of a variable.
+func passwordsIn(text string) (passwords []string) {
+	for _, at := range labeledPasswords(text) {
+		passwords = append(passwords, text[at.from:at.to])
+	}
+	for _, rest := range strings.Split(text, "://")[1:] {
+		if m := urlPassword.FindStringSubmatch(rest); m != nil && !port.MatchString(m[1]) {
+			passwords = append(passwords, m[1])
+		}
+	}
+	if m := dataSource.FindStringSubmatch(text); m != nil {
+		passwords = append(passwords, m[1])
+	}
+	return passwords
+}
+
 func (s *set) addEnvironment(variables []string) {
 	for _, variable := range variables {
 		name, text, _ := strings.Cut(variable, "=")
-		if secretName.MatchString(name) && !notSecret.MatchString(text) && !isFile(text) {
+		if isSecretName(name) && !notSecret.MatchString(text) && !isFile(text) {
 			s.add(name, text)
+			if endsWith(name, "s") { // a list, whose members may be printed one by one
+				for member := range strings.SplitSeq(text, ",") {
+					s.add("", member)
+				}
+			}
 		}
-		for _, at := range labeledPasswords(text) {
-			s.add("", text[at.from:at.to])
-			s.add("", percentDecoded(text[at.from:at.to]))
+		for _, password := range passwordsIn(text) {
+			s.add("", password)
+			s.add("", percentDecoded(password))
 		}
 	}
 }

@@ -107,3 +107,28 @@ func BenchmarkRedact(b *testing.B) {
 		Redact(line)
 	}
 }
+
+func TestWhichVariablesAreSecret(t *testing.T) {
+	const text = "Zq1/b+c77xyz"
+	for _, variable := range []string{"DB_PASSWORD_PROD=%s", "MASTER_SECRET_V2=%s", "DBPASS=%s", "API_TOKENS=first-123,%s",
+		"API_KEY_STAGING=%s", "DSN=app:%s@tcp(db:3306)/main", "DSN=app:%s@/main", "URL=amqp://app:%s@mq/",
+		"URLS=a://u:other@h,a://u:%s@h"} {
+		withVariables(t, fmt.Sprintf(variable, text))
+		require.Equal(t, Mask, Redact(text), variable)
+	}
+	for _, name := range []string{"PASSWORD_FILE", "TOKEN_TTL", "TOKEN_TTL_SECONDS", "PWD", "OLDPWD", "TOKENIZER",
+		"PROXY_BYPASS", "GIT_ASKPASS", "SECRET_NAME", "PASSENGER_APP", "SSH_AUTH_SOCK"} {
+		withVariables(t, name+"="+text)
+		require.Equal(t, text, Redact(text), name)
+	}
+	withVariables(t, "DB_PASSWORD_PROD=postgres", "URL=http://registry:8080/pkg@v1")
+	for text, want := range map[string]string{
+		`{"DB_PASSWORD_PROD":"postgres"} postgres`: `{"DB_PASSWORD_PROD":"[redacted]"} postgres`,
+		"--dsn=app:a/b@tcp(db:3306)/main":          "--dsn=app:[redacted]@tcp(db:3306)/main",
+		"dial amqp://app:a/b#c@mq/":                "dial amqp://app:[redacted]@mq/",
+		"http://registry:8080/pkg@v1":              "http://registry:8080/pkg@v1",
+	} {
+		require.Equal(t, want, Redact(text))
+		require.Equal(t, want, Redact(want))
+	}
+}

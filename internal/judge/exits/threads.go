@@ -25,10 +25,19 @@ var (
 	// pythonError matches the line that follows the frames of a traceback.
 	pythonError = regexp.MustCompile(`^[A-Za-z_][\w.]*(:|$)`)
 	// endedByPeer matches the errors with which many servers let a thread end when its peer or its process goes away.
-	endedByPeer = regexp.MustCompile(`(?i)connect(ion|ed|Exception)|broken ?pipe|socket|timed? ?out|` +
-		`unreachable$|(host|network) ?(is )?unreachable|no route|ECONN|EPIPE|EOF(Error|Exception)|UnexpectedEof|` +
-		`URLError|IncompleteRead|JSONDecodeError|Interrupted|Cancell?ed|ClosedChannel|closed file|` +
-		`bad file descriptor|shut ?down`)
+	endedByPeer = regexp.MustCompile(`(?i)Connect(ion)?\w*(Error|Exception)|(not ?|dis)connected|broken ?pipe|` +
+		`connection ?(was |is )?(reset|refused|abort|closed|lost|timed)|(closed?|lost) (the )?connection|` +
+		`Socket\w*(Error|Exception)|socket\.\w+:|(host|network) ?(is )?unreachable|no route|ECONN|EPIPE|URLError|` +
+		`IncompleteRead|Interrupted(Error|Exception|IO)|Cancell?(ed|ation)(Error|Exception)|after (interpreter )?shutdown`)
+	// cutShort matches the errors that a lost connection causes, but a damaged file or a stuck lock does too.
+	cutShort = regexp.MustCompile(`(?i)connect|socket|timed? ?out|unreachable$|EOF(Error|Exception)|UnexpectedEof|` +
+		`JSONDecodeError|Interrupted|Cancell?ed|ClosedChannel|closed file|bad file descriptor|shut ?down`)
+	// usesNetwork and usesFile match the names and the code in a trace that show what a thread was doing.
+	usesNetwork = regexp.MustCompile(`(?i)sock|recv|conn(ect|\b|_)|accept\b|http|urlopen|request|response|rpc|peer|` +
+		`client|tcp|netty|\bnet(work)?\b|\brfile|\bhandler?\b`)
+	usesFile = regexp.MustCompile(`\bopen\(|read_text|read_bytes|FileInputStream|RandomAccessFile|FileChannel|nio\.file`)
+	// directories matches the part of a source file's path that says nothing about the thread.
+	directories = regexp.MustCompile(`File "[^"]*/|/\S*/`)
 )
 
 // threadError returns the error of which a thread has died, and its index in a log that begins with the report. The
@@ -66,10 +75,25 @@ func beginsThreadReport(line string) bool {
 		pythonThread.MatchString(line)
 }
 
-// isOrdinaryEnd reports whether an error is one of which the threads of a correct server may die.
-func isOrdinaryEnd(message string) bool {
-	return endedByPeer.MatchString(message) && !runtimeErrors.MatchString(message) &&
-		!requests.ReportsRuntimeError(message)
+// threadReportEnd returns the number of lines of a report, given the index of its error.
+func threadReportEnd(log []string, at int) int {
+	end := at + 1
+	for end < len(log) && (isIndented(log[end]) || strings.HasPrefix(log[end], "Caused by:")) {
+		end++
+	}
+	return end
+}
+
+// isOrdinaryEnd reports whether a log begins with the report of a death that a thread of a correct server may die.
+func isOrdinaryEnd(log []string) bool {
+	message, at := threadError(log)
+	if message == "" || runtimeErrors.MatchString(message) || requests.ReportsRuntimeError(message) {
+		return false
+	}
+	trace := strings.Join(log[:threadReportEnd(log, at)], "\n")
+	trace = directories.ReplaceAllString(strings.ReplaceAll(trace, message, ""), "")
+	return endedByPeer.MatchString(message) ||
+		cutShort.MatchString(message) && usesNetwork.MatchString(trace) && !usesFile.MatchString(trace)
 }
 
 // examineDeadThread holds m if a line reports that a thread has died. One search of a log yields one incident for each
@@ -82,7 +106,7 @@ func (l *Logs) examineDeadThread(m match, line string, file *os.File) {
 	m.Log = []string{clip(line, l.patterns)}
 	l.addReport(&m, file)
 	message, _ := threadError(m.Log)
-	if isOrdinaryEnd(message) {
+	if isOrdinaryEnd(m.Log) {
 		return
 	}
 	distinct := 0
@@ -105,13 +129,10 @@ func (l *Logs) examineDeadThread(m match, line string, file *os.File) {
 // threadReport returns the lines to record for a dead thread whose report is complete, or nil if it is no incident.
 func (l *Logs) threadReport(m match) []string {
 	message, at := threadError(m.Log)
-	if message == "" || isOrdinaryEnd(message) {
+	if message == "" || isOrdinaryEnd(m.Log) {
 		return nil
 	}
-	end := at + 1
-	for end < len(m.Log) && (isIndented(m.Log[end]) || strings.HasPrefix(m.Log[end], "Caused by:")) {
-		end++
-	}
+	end := threadReportEnd(m.Log, at)
 	counter := "threads of " + m.plainLog()
 	if l.reports[counter]++; l.reports[counter] <= maxReports {
 		return slices.Clone(m.Log[:end])

@@ -14,6 +14,7 @@ import (
 const (
 	pythonFrames = "Traceback (most recent call last):\n  File \"s.py\", line 3, in run\n    work()\n"
 	pythonDeath  = "Exception in thread compaction:\n" + pythonFrames
+	javaEOF      = "Exception in thread \"Thread-1\" java.io.EOFException\n"
 )
 
 func deadThreadsIn(t *testing.T, log string) []record.Incident {
@@ -32,6 +33,15 @@ func TestAThreadThatDiesIsADoubt(t *testing.T) {
 		"Exception in thread \"apply-1\" java.lang.IllegalStateException: gap\n":                   "gap",
 		"thread 'tokio-runtime-worker' (9) panicked at src/log.rs:5:9:\nassertion failed: a < b\n": "assertion failed",
 		reset: "",
+
+		pythonDeath + "json.decoder.JSONDecodeError: Extra data\nclient connected\n":                     "JSONDecodeError",
+		pythonDeath + "TimeoutError: no lock before the shutdown\n":                                      "TimeoutError",
+		pythonDeath + "  File \"/src/http-store/s.py\", line 9, in work\nEOFError: Ran out of input\n":   "EOFError",
+		pythonDeath + "    json.loads(conn.recv(99))\njson.decoder.JSONDecodeError: Expecting value\n":   "",
+		javaEOF + "\tat Peer.load(Peer.java:9)\n\tat java.io.RandomAccessFile.readInt(Unknown Source)\n": "EOFException",
+		javaEOF + "\tat Store.compact(Store.java:9)\n":                                                   "EOFException",
+		javaEOF + "\tat Peer.receive(Peer.java:9)\n":                                                     "",
+
 		"Exception in thread \"io-3\" java.net.SocketException: Broken pipe\n":                      "",
 		"thread '<unnamed>' panicked at src/net.rs:1:1:\nErr value: Os { kind: ConnectionReset }\n": "",
 		pythonFrames + "ValueError: handled\n":                                                      "",

@@ -29,14 +29,19 @@ type Agent struct {
 
 // New returns an agent for the network namespace of the calling OS thread. A caller that has changed the thread's
 // namespace must hold runtime.LockOSThread during the call. Afterward, any goroutine may use the agent.
-func New() (*Agent, error) {
+//
+// It listens on every address, so the namespace must belong to a node.
+func New() (*Agent, error) { return NewAt(netip.Addr{}) }
+
+// NewAt is like New for a machine with other networks: it listens for probes only at an address, unless that is zero.
+func NewAt(address netip.Addr) (*Agent, error) {
 	a := &Agent{}
 	for _, open := range []func() error{
 		func() error { a.rules = openRules(); return nil },
 		func() (err error) { a.queues, err = openQueues(); return },
 		func() error { a.counters = openCounters(); return nil },
-		func() (err error) { a.probes, err = listen(); return },
-		func() (err error) { a.connections, err = openConnections(); return },
+		func() (err error) { a.probes, err = listen(address); return },
+		func() (err error) { a.connections, err = openConnections(address); return },
 	} {
 		if err := open(); err != nil {
 			return nil, errors.Join(err, a.Close())

@@ -39,14 +39,14 @@ type persistentConn struct {
 	word uint64 // the last sequence number sent
 }
 
-// openConnections listens in the calling thread's network namespace.
-func openConnections() (*connections, error) {
+// openConnections listens in the calling thread's network namespace. The zero address stands for all.
+func openConnections(address netip.Addr) (*connections, error) {
 	namespace, err := here()
 	if err != nil {
 		return nil, err
 	}
 	c := &connections{namespace: namespace, accepted: map[net.Conn]bool{}, standing: map[netip.Addr]*persistentConn{}}
-	if c.listener, err = net.Listen("tcp", fmt.Sprintf(":%d", ProbePort)); err != nil {
+	if c.listener, err = net.ListenTCP("tcp", &net.TCPAddr{IP: address.AsSlice(), Port: ProbePort}); err != nil {
 		return nil, errors.Join(fmt.Errorf("listen for connections: %w", err), namespace.Close())
 	}
 	c.group.Go(c.accept)

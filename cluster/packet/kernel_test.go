@@ -172,3 +172,25 @@ func TestTwoHundredPeers(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, list)
 }
+
+// Catches a probe port that is open on the other networks of a real machine.
+func TestAnAgentListensOnlyAtItsAddress(t *testing.T) {
+	if !netns.Inside() {
+		t.Skip("no network namespaces: ", cluster.RequireCapabilities(netns.Capabilities(t.Context())))
+	}
+	own, other := netip.MustParseAddr("127.0.0.5"), netip.MustParseAddr("127.0.0.6")
+	agent, err := packet.NewAt(own)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, agent.Close()) })
+	ctx := t.Context()
+	require.NoError(t, agent.Send(ctx, other, []uint64{1}))
+	require.NoError(t, agent.Send(ctx, own, []uint64{2}))
+	arrived, err := agent.Received(ctx, []uint64{2}, time.Minute)
+	require.NoError(t, err)
+	require.Equal(t, 1, arrived.Count)
+	arrived, err = agent.Received(ctx, []uint64{1}, 0)
+	require.NoError(t, err)
+	require.Zero(t, arrived.Count)
+	require.NoError(t, agent.Connect(ctx, own))
+	require.ErrorContains(t, agent.Connect(ctx, other), "refused")
+}

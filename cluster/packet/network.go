@@ -33,6 +33,8 @@ type Member struct {
 	Relayed   bool                  // clients reach it through a relay in its own network namespace
 	Published []PublishedPort       // see GuardCuts
 	Gateways  []netip.Addr          // as in Guard
+	// OneAddress means that its agent listens only at Address; see NewAt. Faults still cover its other addresses.
+	OneAddress bool
 
 	interfaces map[string][]netip.Prefix // as of the last change to its links
 }

@@ -117,7 +117,7 @@ func (n *Network) paths(members map[string]Member, links []cluster.Link) (must, 
 				must = append(must, w)
 			case i < len(sure), n.carried[w] && !slices.Contains(sure, a):
 				further = append(further, w)
-			case !slices.Contains(sure, a) && from.mayReach(a):
+			case !to.OneAddress && !slices.Contains(sure, a) && from.mayReach(a):
 				may = append(may, w)
 			}
 		}

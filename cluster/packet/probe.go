@@ -3,6 +3,7 @@
 package packet
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -23,12 +24,15 @@ const maxNonces = 1 << 16
 
 var magic = []byte("coup")
 
+var loopback = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+
 // datagramSize is the size of a probe: the magic bytes, a nonce, and the send time in nanoseconds on the common clock.
 const datagramSize = 4 + 8 + 8
 
 // listener counts the probes that arrive in its network namespace.
 type listener struct {
 	conn *net.UDPConn
+	self netip.Addr // where it reaches itself
 	done chan struct{}
 	// ahead is how far the agents' common clock is ahead of this machine's clock, in nanoseconds.
 	ahead atomic.Int64
@@ -47,13 +51,14 @@ type arrival struct {
 	took  time.Duration
 }
 
-// listen opens the listener in the calling thread's network namespace.
-func listen() (*listener, error) {
-	conn, err := net.ListenUDP("udp", &net.UDPAddr{Port: ProbePort})
+// listen opens the listener in the calling thread's network namespace. The zero address stands for all.
+func listen(address netip.Addr) (*listener, error) {
+	conn, err := net.ListenUDP("udp", &net.UDPAddr{IP: address.AsSlice(), Port: ProbePort})
 	if err != nil {
 		return nil, fmt.Errorf("listen for probes: %w", err)
 	}
 	l := &listener{conn: conn, done: make(chan struct{}), arrived: map[uint64]arrival{}, news: make(chan struct{})}
+	l.self = cmp.Or(address, loopback)
 	go l.receive()
 	return l, nil
 }
@@ -180,7 +185,7 @@ func (l *listener) received(ctx context.Context, nonces []uint64, wait time.Dura
 	l.fences--
 	fence := []uint64{l.fences} // counts down from the maximum, so it cannot match a probe
 	l.mu.Unlock()
-	if err := l.send(netip.AddrFrom4([4]byte{127, 0, 0, 1}), fence); err != nil {
+	if err := l.send(l.self, fence); err != nil {
 		return found, err
 	}
 	if _, err := l.await(ctx, fence, fenceBound); err != nil {

@@ -56,7 +56,7 @@ func (a *Agent) tryFeatures() []cluster.Capability {
 
 // Features tests which packet faults the kernel supports in the network namespace of the calling OS thread.
 func Features() []cluster.Capability {
-	a, err := New()
+	a, err := NewAt(loopback)
 	if err != nil {
 		return []cluster.Capability{cluster.NewCapability(featureDrop, false, "", "a kernel with the module nf_tables, and NET_ADMIN",
 			err)}

@@ -35,7 +35,7 @@ func (a *agent) probeMachine() error {
 	}
 	able("processes", false, "a kill or pause affects every process of the node",
 		"log in as root, or allow user namespaces", pid1.Try())
-	if a.packets, err = packet.New(); err != nil {
+	if a.packets, err = packet.NewAt(ssh.to); err != nil {
 		return fmt.Errorf("%w. Is something else using port %d?", err, packet.ProbePort)
 	}
 	able(power, true, "a killed node loses its unsynced data", "log in as root, on a kernel with the module fuse",

@@ -226,6 +226,6 @@ func (l *linked) Intercepts(context.Context) error { return packet.OffersTraps(l
 
 // member returns the machine's entry in the packet.Network.
 func (m *machine) member() packet.Member {
-	return packet.Member{Address: m.about.Address,
+	return packet.Member{Address: m.about.Address, OneAddress: true,
 		Endpoint: &packet.Client{URL: "http://agent/packet", HTTP: m.agent.HTTP}}
 }

@@ -163,7 +163,7 @@ func TestAComposeProjectOnMachines(t *testing.T) {
 }
 
 // Catches a cut that is proven for one address while the nodes still communicate over another IPv4 or IPv6 address, or
-// over SSH.
+// over SSH. It also catches a probe port that is open at those addresses.
 func TestOtherAddressesOnMachines(t *testing.T) {
 	needMachines(t)
 	require.NoError(t, startServed(buildNode(t), "m1", "m2"))
@@ -191,10 +191,10 @@ func TestOtherAddressesOnMachines(t *testing.T) {
 	require.Equal(t, make([]string, len(whole)), reached())
 	probes, err := c.(linkedAttached).Probe(t.Context(), links)
 	require.NoError(t, err)
-	require.Greater(t, len(probes), 2, "by each address")
-	for _, p := range probes {
-		require.Zero(t, p.Received, p.By)
-	}
+	require.Len(t, probes, 1)
+	require.Zero(t, probes[0].Received)
+	listening := strings.Fields(on(t, "m2", "ss -Hltun sport = :4900 | awk '{print $5}'"))
+	require.Equal(t, []string{"10.98.0.12:4900", "10.98.0.12:4900"}, listening, "UDP and TCP")
 	require.NoError(t, c.(linkedAttached).Restore(t.Context(), links))
 	require.Equal(t, whole, reached())
 }

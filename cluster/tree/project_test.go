@@ -5,6 +5,7 @@ package tree
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
@@ -55,17 +56,21 @@ func TestANodeChangesOnlyItsOwnVersionOfTheProject(t *testing.T) {
 	needCopies(t)
 	root := filepath.Join(t.TempDir(), `a, b:"c"`) // mount options give these characters a meaning
 	files := []string{"repo/.git/HEAD", "repo/top", "repo/app/store.log", "repo/app/conf/deep/ini", "elsewhere/linked",
-		"systems/start.sh", "beside"}
+		"systems/start.sh", "beside", "disk/db", "other/db", "home/.store/log"}
 	for i := range maxMirrored + 1 {
 		files = append(files, fmt.Sprint("repo/app/big/", i))
 	}
 	project.Write(t, root, files...)
 	t.Chdir(filepath.Join(root, "repo/app"))
 	require.NoError(t, os.Symlink("../../elsewhere", "link"))
+	require.NoError(t, os.Symlink("../../../../disk", "conf/deep/link"))
+	require.NoError(t, os.Symlink("../other", "../link"))
 	t.Setenv("ROOT", root)
+	t.Setenv("HOME", filepath.Join(root, "home"))
 	before := project.Snapshot(t, root)
 	for _, path := range []string{"store.log", "conf/deep/ini", "big/7", "link/linked", "../top", "../../beside",
-		"$ROOT/repo/app/store.log", "$ROOT/repo/top", "$ROOT/systems/start.sh"} {
+		"$ROOT/repo/app/store.log", "$ROOT/repo/top", "$ROOT/systems/start.sh", "conf/deep/link/db",
+		"$ROOT/repo/link/db", "$HOME/.store/log"} {
 		p := script(fmt.Sprintf(`echo more >> "%[1]s"; exit $(grep -c . "%[1]s")`, path))
 		p.Project = filepath.Join(root, "systems")
 		n1, n2 := t.TempDir(), t.TempDir()
@@ -114,4 +119,59 @@ func TestALogInTheProjectIsRecordedWithoutItsOldLines(t *testing.T) {
 	_, files := nodelog.Recent(filepath.Join(dir, "kept"), LogFile, begun.Add(-time.Minute))
 	require.Contains(t, fmt.Sprint(files), "the node is ready")
 	require.NotContains(t, fmt.Sprint(files), project.Content)
+}
+
+// Catches a home directory or a project that becomes read-only because of a mount. A user namespace locks the mounts
+// that it inherits, and the kernel then refuses an overlay for the directories around them.
+func TestAHomeWithAMountStaysUsable(t *testing.T) {
+	const variable = "COUP_TEST_HOME_HAS_MOUNT"
+	needCopies(t)
+	if os.Getenv(variable) == "" {
+		if out, err := exec.Command("unshare", "-Urm", "unshare", "-Urm", "true").CombinedOutput(); err != nil {
+			t.Skip("no user namespaces: ", string(out))
+		}
+		self, err := os.Executable()
+		require.NoError(t, err)
+		for _, lock := range []string{"", "unshare -Urm"} {
+			command := exec.Command("unshare", "-Urm", "sh", "-ec", `mkdir -p ~/mnt/disk; mount -t tmpfs test ~/mnt/disk
+				exec `+lock+` "$0" -test.run "^$1$"`, self, t.Name())
+			command.Env = append(command.Environ(), variable+"=1", "HOME="+t.TempDir())
+			out, err := command.CombinedOutput()
+			require.NoError(t, err, "%s: %s", lock, out)
+		}
+		return
+	}
+	home := os.Getenv("HOME")
+	project.Write(t, home, ".profile", ".store/log", "mnt/disk/db", "app/notes")
+	t.Chdir(filepath.Join(home, "app"))
+	before, dir := project.Snapshot(t, home), filepath.Join(home, ".cache/run")
+	p := script(`cd; grep -q . .profile; (echo more >> .profile) || true; mkdir -p .tool; : > .cache/run/kept/written
+		for file in .tool/new .store/log mnt/disk/db app/notes; do echo more >> $file; done
+		exit $(cat .tool/new .store/log mnt/disk/db app/notes | grep -c more)`)
+	for life, want := range []string{"exit status 4", "exit status 8"} {
+		d := runScript(t, dir, life, p)
+		require.Equal(t, want, d.Exit, d.Log)
+	}
+	require.FileExists(t, dir+"/kept/written")
+	require.NoError(t, os.RemoveAll(filepath.Dir(dir)))
+	require.Equal(t, before, project.Snapshot(t, home))
+}
+
+// Only root over SSH starts nodes outside a user namespace.
+func TestANodeOfRootRenamesADirectoryOfTheProject(t *testing.T) {
+	needCopies(t)
+	root, dir := t.TempDir(), t.TempDir()
+	if unix.Setxattr(dir, "trusted.test", []byte("y"), 0) != nil {
+		t.Skip("Linux allows this only to root")
+	}
+	t.Chdir(root)
+	project.Write(t, root, "logs/app.log")
+	before := project.Snapshot(t, root)
+	// mv would copy the directory if the kernel refused, and the file would then be another one.
+	d := runScript(t, dir, 0, script(`cd `+root+`; was=$(stat -c %i logs/app.log); mv logs old
+		test $was = $(stat -c %i old/app.log)`))
+	require.Equal(t, "exit status 0", d.Exit, d.Log)
+	d = runScript(t, dir, 1, script(`cd `+root+`; test ! -e logs; grep -q . old/app.log`))
+	require.Equal(t, "exit status 0", d.Exit, d.Log)
+	require.Equal(t, before, project.Snapshot(t, root))
 }

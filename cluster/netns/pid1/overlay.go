@@ -16,11 +16,11 @@ import (
 
 // An Overlay keeps a node from changing the user's files. The node finds them at their usual paths, and the kernel
 // copies a file when the node first changes it, so the size of a directory does not matter. Where the kernel refuses
-// that, as for a directory with another file system mounted inside, the files are read-only.
+// that, the files are read-only. So is a mount inside a protected directory, unless it is listed too.
 //
 // All paths are absolute and free of symbolic links.
 type Overlay struct {
-	Protected []string // directories and files, none inside another
+	Protected []string // directories and files; one that is inside another is covered separately
 	Writable  []string // directories inside them that belong to the run
 	Store     string   // holds the node's changes from one start to the next
 	// Durable passes fsync on to the machine's disk. Each exit of the node then syncs the whole file system of Store.
@@ -34,10 +34,16 @@ const overlayVariable = "COUP_PID1_OVERLAY"
 // returns "" for a path that the node changes in place.
 func (o Overlay) CopyOf(path string) string {
 	holds := func(dir string) bool { return path == dir || isBelow(path, dir) }
-	if !slices.ContainsFunc(o.Protected, holds) || slices.ContainsFunc(o.Writable, holds) {
+	depth := 0 // of the innermost protected path; it keeps the changes of one overlay out of those of another
+	for _, dir := range o.Protected {
+		if holds(dir) {
+			depth = max(depth, strings.Count(dir, "/"))
+		}
+	}
+	if depth == 0 || slices.ContainsFunc(o.Writable, holds) {
 		return ""
 	}
-	return filepath.Join(o.Store, "upper", path)
+	return filepath.Join(o.Store, "upper", strconv.Itoa(depth), path)
 }
 
 // Changed returns the files that had content before the node changed them.
@@ -46,6 +52,9 @@ func (o Overlay) Changed() (paths []string) {
 		upper := o.CopyOf(dir)
 		_ = filepath.WalkDir(upper, func(own string, entry os.DirEntry, err error) error { // the node may be running
 			if err != nil {
+				return nil
+			}
+			if info, err := entry.Info(); err != nil || info.Mode() == placeholderMode && info.Size() == 0 {
 				return nil
 			}
 			path := dir + strings.TrimPrefix(own, upper)
@@ -97,9 +106,12 @@ func mountOverlay() error {
 		return fmt.Errorf("this machine does not let the user mount file systems in a user namespace; use root: %w", err)
 	}
 	here, _ := syscall.Getwd()
-	mounts := mountPoints()
-	for i, path := range o.Protected {
-		if err := o.protect(path, filepath.Join(o.Store, "work", strconv.Itoa(i)), mounts); err != nil {
+	m := mounter{Overlay: o, mounts: MountPoints()}
+	for _, path := range slices.Backward(slices.Sorted(slices.Values(o.Protected))) { // inner paths first
+		if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {
+			continue
+		}
+		if err := m.protect(path); err != nil {
 			return fmt.Errorf("%s: %w", path, err)
 		}
 	}
@@ -109,28 +121,71 @@ func mountOverlay() error {
 	return os.Chdir(here) // this process is still in the directory below the mount
 }
 
-// protect covers one path, and then restores the mounts and the writable directories that this has hidden.
-func (o Overlay) protect(path, work string, mounts []string) error {
+// A mounter applies an Overlay.
+type mounter struct {
+	Overlay
+	mounts []string // the mount points before it began
+	count  int      // of the paths that it has covered
+}
+
+// isSettled reports whether a path below dir needs no protection from it, because it is writable or has its own.
+func (m *mounter) isSettled(path, dir string) bool {
+	return m.CopyOf(path) == "" || slices.ContainsFunc(m.Protected, func(inner string) bool {
+		return isBelow(inner, dir) && (path == inner || isBelow(path, inner))
+	})
+}
+
+// hold returns names that lead to the paths even after a mount has hidden them. It omits those that the node could not
+// use.
+func hold(paths []string) (sources map[string]string, release func()) {
 	const pathOnly = 0x200000 // O_PATH
-	hidden := slices.DeleteFunc(slices.Concat(mounts, o.Writable), func(p string) bool { return !isBelow(p, path) })
-	sources := map[string]string{}
-	for _, inner := range hidden {
-		if fd, err := syscall.Open(inner, pathOnly|syscall.O_CLOEXEC, 0); err == nil { // or the node could not use it
-			defer syscall.Close(fd)
-			sources[inner] = fmt.Sprint("/proc/self/fd/", fd)
+	sources = map[string]string{}
+	var fds []int
+	for _, path := range paths {
+		if fd, err := syscall.Open(path, pathOnly|syscall.O_CLOEXEC, 0); err == nil {
+			fds = append(fds, fd)
+			sources[path] = fmt.Sprint("/proc/self/fd/", fd)
 		}
 	}
-	if o.copyOnWrite(path, work) != nil {
+	return sources, func() {
+		for _, fd := range fds {
+			_ = syscall.Close(fd)
+		}
+	}
+}
+
+// protect covers one path, and then restores the mounts and the writable directories that this has hidden.
+func (m *mounter) protect(path string) error {
+	inside := func(inner string) bool { return isBelow(inner, path) }
+	hidden := slices.Concat(m.mounts, m.Writable, m.Protected)
+	hidden = slices.DeleteFunc(hidden, func(inner string) bool { return !inside(inner) })
+	slices.Sort(hidden)
+	hidden = slices.Compact(hidden)
+	sources, release := hold(hidden)
+	defer release()
+	m.count++
+	work := filepath.Join(m.Store, "work", strconv.Itoa(m.count))
+	isUnlistedMount := slices.Contains(m.mounts, path) && !slices.Contains(m.Protected, path)
+	if isUnlistedMount || m.copyOnWrite(path, work) != nil {
+		if !isUnlistedMount && slices.ContainsFunc(m.mounts, inside) && m.protectEntries(path) == nil {
+			return nil
+		}
 		if err := errors.Join(bind(path, path), makeReadOnly(path)); err != nil {
 			return err
 		}
 	}
+	var restored []string // with all that is inside
 	for _, inner := range hidden {
+		if slices.ContainsFunc(restored, func(dir string) bool { return isBelow(inner, dir) }) {
+			continue
+		}
 		err := bind(sources[inner], inner)
-		switch isWritable := o.CopyOf(inner) == ""; {
-		case err == nil && !isWritable:
+		switch {
+		case err == nil && m.isSettled(inner, path):
+			restored = append(restored, inner)
+		case err == nil:
 			err = makeReadOnly(inner)
-		case !isWritable || sources[inner] == "": // it has just been removed, or the node has removed its version
+		case m.CopyOf(inner) != "" || sources[inner] == "": // it has just been removed, or the node has removed its version
 			err = nil
 		}
 		if err != nil {
@@ -143,19 +198,82 @@ func (o Overlay) protect(path, work string, mounts []string) error {
 	return nil
 }
 
+const (
+	// maxEntries limits the mounts that protectEntries makes for one directory.
+	maxEntries = 500
+	// placeholderMode is the mode of the empty files on which protectEntries mounts the user's files.
+	placeholderMode = 0
+)
+
+// protectEntries covers a directory with a mount inside, for which the kernel refuses an overlay in a user namespace.
+// The node gets a directory of its own in its place, into which each entry is mounted with its own protection.
+func (m *mounter) protectEntries(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	if len(entries) > maxEntries {
+		return syscall.E2BIG
+	}
+	own := m.CopyOf(dir)
+	var covered []string
+	for _, entry := range entries {
+		path, place := filepath.Join(dir, entry.Name()), filepath.Join(own, entry.Name())
+		switch {
+		case entry.Type() == os.ModeSymlink:
+			target, _ := os.Readlink(path)
+			_ = os.Symlink(target, place) // an earlier start may have made it
+			continue
+		case entry.IsDir():
+			err = os.Mkdir(place, 0o700)
+		default:
+			err = syscall.Mknod(place, syscall.S_IFREG|placeholderMode, 0)
+		}
+		if err != nil && !errors.Is(err, os.ErrExist) {
+			return err
+		}
+		if m.isSettled(path, dir) || m.protect(path) == nil { // the node does not see what cannot be protected
+			covered = append(covered, path)
+		}
+	}
+	sources, release := hold(covered)
+	defer release()
+	if err := bind(own, dir); err != nil {
+		return err
+	}
+	for path, source := range sources {
+		if err := bind(source, path); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // copyOnWrite mounts an overlay file system over a directory.
 func (o Overlay) copyOnWrite(dir, work string) error {
 	upper := o.CopyOf(dir)
 	var like syscall.Stat_t
-	if err := errors.Join(syscall.Stat(dir, &like), os.MkdirAll(upper, 0o700), os.MkdirAll(work, 0o700)); err != nil {
+	if err := syscall.Stat(dir, &like); err != nil {
+		return err
+	}
+	if like.Mode&syscall.S_IFMT != syscall.S_IFDIR {
+		return syscall.ENOTDIR
+	}
+	if err := errors.Join(os.MkdirAll(upper, 0o700), os.MkdirAll(work, 0o700)); err != nil {
 		return err
 	}
 	_ = os.Chown(upper, int(like.Uid), int(like.Gid)) // only root may, and only its nodes can change their user
 	if err := syscall.Chmod(upper, like.Mode&0o7777|0o700); err != nil {
 		return err
 	}
+	// Renaming one of the user's directories needs redirect_dir, which keeps its records in attributes that cannot be
+	// set in a user namespace. CopyOf needs whole copies, which metacopy would prevent.
+	features := "userxattr"
+	if syscall.Setxattr(work, "trusted.coup", []byte("y"), 0) == nil {
+		features = "redirect_dir=on,metacopy=off,index=off"
+	}
 	escape := strings.NewReplacer(`\`, `\\`, ",", `\,`, ":", `\:`).Replace
-	options := fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s,userxattr", escape(dir), escape(upper), escape(work))
+	options := fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s,%s", escape(dir), escape(upper), escape(work), features)
 	if !o.Durable {
 		options += ",volatile"
 	}
@@ -186,12 +304,16 @@ func makeReadOnly(path string) error {
 	return syscall.Mount("", path, "", syscall.MS_REMOUNT|syscall.MS_BIND|syscall.MS_RDONLY|locked, "")
 }
 
-// mountPoints returns the mount points of this process, parents first.
-func mountPoints() (paths []string) {
+// MountPoints returns the mount points of this process, parents first. It omits the file systems whose type begins
+// with one of except.
+func MountPoints(except ...string) (paths []string) {
 	table, _ := os.ReadFile("/proc/self/mounts")
 	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace
 	for line := range strings.Lines(string(table)) {
-		paths = append(paths, unescape(strings.Split(line, " ")[1]))
+		fields := strings.Split(line, " ")
+		if !slices.ContainsFunc(except, func(kind string) bool { return strings.HasPrefix(fields[2], kind) }) {
+			paths = append(paths, unescape(fields[1]))
+		}
 	}
 	slices.Sort(paths)
 	return slices.Compact(paths)

@@ -196,6 +196,7 @@ func (j judge) rule(e *exit) {
 	if e.served && !j.restartedBefore(e) {
 		hintAtStart(&e.reason, e)
 	}
+	hintAtRename(&e.reason, e)
 }
 
 // describe describes an exit without judging it.

@@ -19,10 +19,28 @@ func hintAtStart(reason *record.Reason, e *exit) {
 	if e.Answered || !slices.ContainsFunc(e.Log[max(0, len(e.Log)-tailLines):], alreadyInitialized.MatchString) {
 		return
 	}
+	addHint(reason, repeatableStart)
+}
+
+func addHint(reason *record.Reason, hint string) {
 	if reason.Verdict == record.Violation || reason.Verdict == record.Unavailable {
-		reason.Hint = repeatableStart
+		reason.Hint = hint
 	} else { // only a failure shows its hint
-		reason.Text = sentence(reason.Text) + " " + repeatableStart
+		reason.Text = sentence(reason.Text) + " " + hint
+	}
+}
+
+// crossDevice matches the error of a rename from one file system to another.
+var crossDevice = regexp.MustCompile(`(?i)cross-device link|\bEXDEV\b|CrossesDevices`)
+
+const impossibleRename = "coup's mounts may have prevented a rename. The node's data is on a file system of its own, " +
+	"and outside containers, the overlay that protects your project and home directory cannot rename an existing " +
+	"directory. Use `mv`, which copies instead, or keep both paths in {data}."
+
+// hintAtRename adds a hint to the reason for an exit after a rename that may work without coup.
+func hintAtRename(reason *record.Reason, e *exit) {
+	if slices.ContainsFunc(e.Log[max(0, len(e.Log)-tailLines):], crossDevice.MatchString) {
+		addHint(reason, impossibleRename)
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"coup/checker/record"
 )
 
 func TestAStartCommandThatWorksOnlyOnce(t *testing.T) {
@@ -36,4 +38,16 @@ func TestAJoinerThatStartedTooEarly(t *testing.T) {
 	require.Contains(t, hint("n2", "failed to join node at n1: EOF"), "formation.join")
 	require.Empty(t, hint("n2", "flag provided but not defined: -join"))
 	require.Empty(t, hint("n1", "connection refused"))
+}
+
+func TestARefusedRenameIsExplained(t *testing.T) {
+	hint := func(line string) string {
+		var e exit
+		e.Log = []string{line}
+		reason := record.Reason{Verdict: record.Harness, Text: "n1 exited."}
+		hintAtRename(&reason, &e)
+		return reason.Text
+	}
+	require.Contains(t, hint("OSError: [Errno 18] Invalid cross-device link: 'logs' -> 'logs.1'"), "overlay")
+	require.Equal(t, "n1 exited.", hint("no such file: logs"))
 }

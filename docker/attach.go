@@ -21,6 +21,7 @@ import (
 	"coup/cluster/footprint"
 	"coup/cluster/nodes"
 	"coup/cluster/packet"
+	"coup/cluster/stray"
 	"coup/internal/process"
 )
 
@@ -65,6 +66,7 @@ type (
 		cluster.Disks
 		cluster.DiskLimiter
 		DiskReport(ctx context.Context, node string) (cluster.DiskReport, error)
+		stray.Cluster
 		crashpoint.Cluster
 	}
 	fleeting struct {

@@ -345,10 +345,8 @@ func (n *node) make(ctx context.Context, l cluster.Launch, p cluster.Process, be
 	if n.made > 1 {
 		n.logName = fmt.Sprintf("node-%d.log", n.made)
 	}
-	if before == "" {
-		if err := layout.prepare(ctx, n); err != nil {
-			return err
-		}
+	if err := layout.prepare(ctx, n, before == ""); err != nil {
+		return err
 	}
 	return n.writeFiles(ctx, p.Files)
 }

@@ -8,91 +8,204 @@ import (
 	"maps"
 	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/moby/moby/api/types/container"
+
+	"coup/cluster/stray"
 )
 
 // A dataLayout puts the files that an image's program would write to its container's own file system into volumes,
-// where they can lose power. No volume has a file of the image, so no disk fault damages the program, and an upgrade
-// replaces it.
+// where they can lose power. No volume has content of the image, so no disk fault damages the program, and an upgrade
+// replaces it. Within that limit, a volume is as large as possible, because a file cannot be renamed out of it.
 type dataLayout struct {
 	// volumes holds the directories that become volumes, with their owners and modes, by absolute path.
 	volumes map[string]*tar.Header
-	// workDir, if set, is the volume that replaces the working directory. It has a link to each entry of the original.
+	// workDir, if set, is the volume that replaces the working directory.
 	workDir string
-	links   []*tar.Header
+	// entries fill workDir: the bare directories of the original, and a link to each of its other entries.
+	entries []*tar.Header
+	// redirects replace those bare directories with links into workDir, so that absolute paths lead there too.
+	redirects []*tar.Header
 }
 
 // workDirName names a replaced working directory. It lies beside the original, so that .. keeps its meaning.
 const workDirName = "coup-work"
 
-// notData matches the files that a program keeps open for another purpose than its data.
-var notData = regexp.MustCompile(`^/(etc|run|var/run|var/lock|var/log|var/cache|coup)/|^/tmp/hsperfdata_`)
+var (
+	// systemDir matches the directories that belong to no application.
+	systemDir = regexp.MustCompile(`^/(|bin|boot|coup|dev|etc|home|lib\w*|media|mnt|opt|proc|root|run|sbin|srv|sys|tmp|` +
+		`usr(/local)?(/(lib|share|src|var))?|var(/(db|lib|local|opt|spool|tmp))?)$`)
+	// placeholder matches the files that only keep a directory in version control.
+	placeholder = regexp.MustCompile(`/\.(keep|gitkeep|gitignore)$`)
+	// temporary matches the paths of temporary files.
+	temporary = regexp.MustCompile(`^(/var)?/tmp/`)
+)
 
 // A containerView shows what a running container has done to its own file system.
 type containerView struct {
 	root    string // the directory of this machine that shows it
 	workDir string
-	added   map[string]bool // the files and directories that the image does not have
+	added   map[string]bool // the paths that differ from the image; true if the image does not have them
 	open    []string        // the regular files that its processes have open
 }
 
-// add extends the layout so that it covers the new files that a container keeps open.
-func (l *dataLayout) add(v containerView) {
-	inWorkDir := false
-	for _, file := range v.open {
-		if !v.added[file] || notData.MatchString(file) {
-			continue
-		}
-		dir := path.Dir(file)
-		for v.added[dir] && v.added[path.Dir(dir)] {
-			dir = path.Dir(dir)
-		}
-		if dir != "/" && len(v.entriesOfImage(dir)) == 0 {
-			l.addVolume(dir, v.root+dir)
-		} else if dir == v.workDir {
-			inWorkDir = true
-		}
-	}
-	if !inWorkDir || l.workDir != "" {
-		return
-	}
-	l.workDir = path.Join(path.Dir(v.workDir), workDirName)
-	targets := append(v.entriesOfImage(v.workDir), slices.Sorted(maps.Keys(l.volumes))...)
-	for _, target := range targets {
-		if path.Dir(target) == v.workDir {
-			l.links = append(l.links, &tar.Header{Typeflag: tar.TypeSymlink, Linkname: target,
-				Name: path.Join(l.workDir, path.Base(target))[1:]})
-		}
-	}
-	l.addVolume(l.workDir, v.root+v.workDir+"/")
+// mayHoldData reports whether the container has created a path, and may need it for its data.
+func (v containerView) mayHoldData(file string) bool {
+	return v.added[file] && !stray.Incidental(file) && !stray.Incidental(file+"/") && !systemDir.MatchString(file) &&
+		!strings.HasPrefix(file, "/coup/")
 }
 
-// addVolume adds a volume with the owner and mode of the directory like.
-func (l *dataLayout) addVolume(dir, like string) {
+// dirsInUse returns the directories of the new files that the container keeps open.
+func (v containerView) dirsInUse() (dirs []string) {
+	for _, file := range v.open {
+		if v.mayHoldData(file) {
+			dirs = append(dirs, path.Dir(file))
+		}
+	}
+	return dirs
+}
+
+// likelyDirs returns the directories in which a container that keeps no file open may write. Those are the ones that
+// it has created or filled, or else the bare ones that the image has prepared in the working directory.
+func (v containerView) likelyDirs() (dirs []string) {
+	for _, file := range slices.Sorted(maps.Keys(v.added)) {
+		switch {
+		case !v.mayHoldData(file) || temporary.MatchString(file):
+		case v.isDir(file):
+			if entries, _ := os.ReadDir(v.root + file); len(entries) == 0 { // otherwise its entries decide
+				dirs = append(dirs, file)
+			}
+		default:
+			dirs = append(dirs, path.Dir(file))
+		}
+	}
+	if len(dirs) > 0 || v.root == "" {
+		return dirs
+	}
+	if !systemDir.MatchString(v.workDir) && v.isBare(v.workDir) {
+		return []string{v.workDir}
+	}
+	return v.bareDirs()
+}
+
+func (v containerView) isDir(file string) bool {
+	info, err := os.Lstat(v.root + file)
+	return err == nil && info.IsDir()
+}
+
+// isBare reports whether the image has nothing but directories and placeholders at a path.
+func (v containerView) isBare(dir string) bool {
+	return filepath.WalkDir(v.root+dir, func(local string, entry fs.DirEntry, err error) error {
+		file := strings.TrimPrefix(local, v.root)
+		if v.added[file] || err == nil && (entry.IsDir() || placeholder.MatchString(file)) {
+			return nil
+		}
+		return fs.ErrExist
+	}) == nil
+}
+
+// bareDirs returns the application's bare directories in the working directory, including new ones.
+func (v containerView) bareDirs() (dirs []string) {
+	for _, dir := range v.entries(v.workDir) {
+		if v.isDir(dir) && !systemDir.MatchString(dir) && !stray.Incidental(dir+"/") && v.isBare(dir) {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
+
+// entries returns the paths in a directory.
+func (v containerView) entries(dir string) (paths []string) {
+	entries, _ := os.ReadDir(v.root + dir) // the container may have exited
+	for _, entry := range entries {
+		paths = append(paths, path.Join(dir, entry.Name()))
+	}
+	return paths
+}
+
+// layoutOf returns a layout that covers the directories which dataDirs finds in each container.
+func layoutOf(views []containerView, dataDirs func(containerView) []string) dataLayout {
+	l := dataLayout{volumes: map[string]*tar.Header{}}
+	for _, v := range views {
+		for _, dir := range dataDirs(v) {
+			l.add(v, dir)
+		}
+	}
+	for _, redirect := range l.redirects {
+		delete(l.volumes, "/"+redirect.Name)
+	}
+	return l
+}
+
+// add extends the layout so that it covers a directory, if that is possible.
+func (l *dataLayout) add(v containerView, dir string) {
+	if dir == "/" || !v.isBare(dir) {
+		if dir == v.workDir {
+			l.replaceWorkDir(v)
+		}
+		return
+	}
+	for !systemDir.MatchString(path.Dir(dir)) && v.isBare(path.Dir(dir)) {
+		dir = path.Dir(dir)
+	}
+	// The program may rename its files to the directories beside this one. In the root, that takes a second one.
+	siblings := v.bareDirs()
+	if slices.Contains(siblings, dir) && (!systemDir.MatchString(v.workDir) || len(siblings) > 1) {
+		l.replaceWorkDir(v)
+	} else {
+		l.volumes[dir] = v.header(dir, dir)
+	}
+}
+
+// replaceWorkDir adds one volume for the working directory and its bare directories.
+func (l *dataLayout) replaceWorkDir(v containerView) {
+	first := l.workDir == ""
+	l.workDir = path.Join(path.Dir(v.workDir), workDirName)
+	l.volumes[l.workDir] = v.header(v.workDir, l.workDir)
+	bare := v.bareDirs()
+	for _, file := range v.entries(v.workDir) {
+		inVolume := path.Join(l.workDir, path.Base(file))
+		switch {
+		case slices.ContainsFunc(l.entries, func(h *tar.Header) bool { return h.Name == inVolume[1:] }):
+		case slices.Contains(bare, file):
+			l.recreate(v, file, inVolume)
+			l.redirects = append(l.redirects, symlink(file, inVolume))
+		case first && !v.added[file]:
+			l.entries = append(l.entries, symlink(inVolume, file))
+		}
+	}
+}
+
+// recreate adds a bare directory or a placeholder to the entries, with what the image has in it.
+func (l *dataLayout) recreate(v containerView, from, to string) {
+	if !v.isDir(from) {
+		l.entries = append(l.entries, &tar.Header{Typeflag: tar.TypeReg, Name: to[1:], Mode: 0o644})
+		return
+	}
+	l.entries = append(l.entries, v.header(from, to))
+	for _, file := range v.entries(from) {
+		if !v.added[file] {
+			l.recreate(v, file, path.Join(to, path.Base(file)))
+		}
+	}
+}
+
+func symlink(name, target string) *tar.Header {
+	return &tar.Header{Typeflag: tar.TypeSymlink, Name: name[1:], Linkname: target}
+}
+
+// header describes a new directory with the owner and mode of the directory like.
+func (v containerView) header(like, dir string) *tar.Header {
 	header := &tar.Header{Typeflag: tar.TypeDir, Mode: 0o1777}
-	if info, err := os.Stat(like); err == nil && info.Mode().Type() == fs.ModeDir {
+	if info, err := os.Stat(v.root + like + "/"); err == nil {
 		header, _ = tar.FileInfoHeader(info, "") // it cannot fail for a directory
 	}
 	header.Name = dir[1:]
-	if l.volumes == nil {
-		l.volumes = map[string]*tar.Header{}
-	}
-	l.volumes[dir] = header
-}
-
-// entriesOfImage returns the paths that the image itself has in a directory.
-func (v containerView) entriesOfImage(dir string) (paths []string) {
-	entries, _ := os.ReadDir(v.root + dir) // the container may have exited
-	for _, entry := range entries {
-		if file := path.Join(dir, entry.Name()); !v.added[file] {
-			paths = append(paths, file)
-		}
-	}
-	return paths
+	return header
 }
 
 func (l dataLayout) String() string { return strings.Join(slices.Sorted(maps.Keys(l.volumes)), ", ") }
@@ -105,12 +218,16 @@ func (l dataLayout) configure(c *container.Config) {
 	}
 }
 
-// prepare fills the new volumes of a node.
-func (l dataLayout) prepare(ctx context.Context, n *node) error {
-	if len(l.volumes) == 0 {
+// prepare applies the layout to a node's new container. It fills the volumes if they are new too.
+func (l dataLayout) prepare(ctx context.Context, n *node, newVolumes bool) error {
+	entries := l.redirects
+	if newVolumes {
+		entries = slices.Concat(slices.Collect(maps.Values(l.volumes)), l.entries, l.redirects)
+	}
+	if len(entries) == 0 {
 		return nil
 	}
-	if err := uploadEntries(ctx, n.engine, n.id, append(slices.Collect(maps.Values(l.volumes)), l.links...)); err != nil {
+	if err := uploadEntries(ctx, n.engine, n.id, entries); err != nil {
 		return fmt.Errorf("prepare %s: %w", l, err)
 	}
 	return nil

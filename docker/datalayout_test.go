@@ -17,27 +17,52 @@ import (
 )
 
 func TestWhichDirectoriesBecomeVolumes(t *testing.T) {
-	for _, c := range []struct{ workDir, added, open, volumes, links string }{
-		{"/", "/data /data/n1 /data/n1/wal", "/data/n1/wal", "/data", ""},
-		{"/", "/var/empty/db", "/var/empty/db", "/var/empty", ""},
-		{"/", "/store.log", "/store.log", "/coup-work", "/app /var"},
-		{"/app", "/app/db /app/wal /app/wal/1", "/app/db /app/wal/1", "/app/wal, /coup-work", "/app/server /app/wal"},
-		{"/", "/app/db", "/app/db", "", ""}, // a volume would contain the program
-		{"/app", "/var/log /var/log/a", "/app/server /var/log/a", "", ""},
+	// Directories end in a slash. moved lists those that lead into a replaced working directory.
+	for name, c := range map[string]struct{ workDir, image, added, open, volumes, links, moved string }{
+		"new directory": {workDir: "/", added: "/data/ /data/n1/ /data/n1/wal", open: "/data/n1/wal", volumes: "/data"},
+		"directory of the image": {workDir: "/", image: "/var/lib/db/wal/ /var/lib/db/archive/",
+			added: "/var/lib/db/wal/1", open: "/var/lib/db/wal/1", volumes: "/var/lib/db"},
+		"file in the root": {workDir: "/", image: "/var/", added: "/store.log", open: "/store.log",
+			volumes: "/coup-work", links: "/bin /var"},
+		"siblings with placeholders": {workDir: "/app", image: "/app/wal/.keep /app/archive/.keep", added: "/app/wal/1",
+			open: "/app/wal/1", volumes: "/app"},
+		"siblings beside the program": {workDir: "/app", image: "/app/server /app/archive/.keep",
+			added: "/app/wal/ /app/wal/1", open: "/app/wal/1", volumes: "/coup-work", links: "/app/server",
+			moved: "app/archive app/wal"},
+		"siblings in the root": {workDir: "/", image: "/wal/ /archive/ /tmp/", added: "/wal/1", open: "/wal/1",
+			volumes: "/coup-work", links: "/bin /tmp", moved: "archive wal"},
+		"closed file":                        {workDir: "/", added: "/data/ /data/db /tmp/ /tmp/scratch", volumes: "/data"},
+		"no file yet":                        {workDir: "/app", image: "/app/", volumes: "/app"},
+		"a volume would contain the program": {workDir: "/", image: "/app/server", added: "/app/db", open: "/app/db"},
+		"no data": {workDir: "/app", image: "/app/server", open: "/app/server /var/log/a",
+			added: "/var/ /var/log/ /var/log/a /app/server.pid /app/__pycache__/ /app/__pycache__/a.pyc"},
 	} {
 		v := containerView{root: t.TempDir(), workDir: c.workDir, added: map[string]bool{}, open: strings.Fields(c.open)}
-		for _, file := range append([]string{"/app/server", "/var/empty"}, strings.Fields(c.added)...) {
-			require.NoError(t, os.MkdirAll(filepath.Join(v.root, file), 0o755))
-			v.added[file] = strings.Contains(" "+c.added+" ", " "+file+" ")
+		for _, file := range strings.Fields("/bin/sh " + c.image + " " + c.added) {
+			require.NoError(t, os.MkdirAll(filepath.Dir(v.root+file), 0o755))
+			if !strings.HasSuffix(file, "/") {
+				require.NoError(t, os.WriteFile(v.root+file, []byte("content"), 0o644))
+			}
 		}
-		var layout dataLayout
-		layout.add(v)
-		require.Equal(t, c.volumes, layout.String(), c.open)
-		var targets []string
-		for _, link := range layout.links {
-			targets = append(targets, link.Linkname)
+		for file := range strings.FieldsSeq(c.added) {
+			v.added[filepath.Clean(file)] = true
 		}
-		require.Equal(t, c.links, strings.Join(targets, " "), c.open)
+		layout := layoutOf([]containerView{v, v}, containerView.dirsInUse)
+		if len(layout.volumes) == 0 {
+			layout = layoutOf([]containerView{v, v}, containerView.likelyDirs)
+		}
+		require.Equal(t, c.volumes, layout.String(), name)
+		var links, moved []string
+		for _, entry := range layout.entries {
+			if entry.Linkname != "" {
+				links = append(links, entry.Linkname)
+			}
+		}
+		for _, redirect := range layout.redirects {
+			moved = append(moved, redirect.Name)
+		}
+		require.Equal(t, c.links, strings.Join(links, " "), name)
+		require.Equal(t, c.moved, strings.Join(moved, " "), name)
 	}
 }
 

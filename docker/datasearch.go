@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"path"
@@ -68,7 +69,7 @@ func (c *containers) findData(ctx context.Context) error {
 	return nil
 }
 
-// observeData starts a cluster like c on plain disks, and returns a layout for the files that its nodes keep open.
+// observeData starts a cluster like c on plain disks, and returns a layout for the files that its nodes create.
 func (c *containers) observeData(ctx context.Context) (layout dataLayout, err error) {
 	o := c.Options
 	o.Run += "-data"
@@ -86,20 +87,29 @@ func (c *containers) observeData(ctx context.Context) (layout dataLayout, err er
 	all := started.(*containers).All()
 	awaitPorts(ctx, all, o.Software.Traits())
 	// A node may open its files only after its port.
+	var views []containerView
 	for try := 0; try < 3 && len(layout.volumes) == 0; try++ {
 		if err := process.Sleep(ctx, time.Second); err != nil {
 			return layout, err
 		}
+		views = nil
 		for _, n := range all {
 			view, err := n.Host.view(ctx)
 			if err != nil {
 				return layout, err
 			}
-			layout.add(view)
+			views = append(views, view)
 		}
+		layout = layoutOf(views, containerView.dirsInUse)
+	}
+	if len(layout.volumes) == 0 {
+		layout = layoutOf(views, containerView.likelyDirs)
 	}
 	return layout, nil
 }
+
+// AddedVolumes returns the directories of the nodes' image that have become volumes.
+func (c *containers) AddedVolumes() []string { return slices.Sorted(maps.Keys(c.layout.volumes)) }
 
 // awaitPorts waits until each node accepts connections or has exited, for as long as a start may take.
 func awaitPorts(ctx context.Context, all []*nodes.Node[*node], t cluster.Traits) {
@@ -119,18 +129,18 @@ func awaitPorts(ctx context.Context, all []*nodes.Node[*node], t cluster.Traits)
 	}
 }
 
-// view returns what the node has done to its container. It is empty unless the node runs on this machine.
-func (n *node) view(ctx context.Context) (v containerView, err error) {
-	if n.life == nil || n.life.pid == 0 || n.over() {
+// view returns what a container has done to its file system. It is empty unless the container runs on this machine.
+func (b *instance) view(ctx context.Context) (v containerView, err error) {
+	if b.life == nil || b.life.pid == 0 || b.over() {
 		return v, nil
 	}
-	found, err := inspect(ctx, n.engine, n.id)
+	found, err := inspect(ctx, b.engine, b.id)
 	if err != nil {
 		return v, err
 	}
-	v = containerView{root: fmt.Sprintf("/proc/%d/root", n.life.pid), added: map[string]bool{},
+	v = containerView{root: fmt.Sprintf("/proc/%d/root", b.life.pid), added: map[string]bool{},
 		workDir: path.Clean(cmp.Or(found.Config.WorkingDir, "/"))}
-	for _, dir := range processDirs(n.life.pid) {
+	for _, dir := range processDirs(b.life.pid) {
 		descriptors, _ := filepath.Glob(dir + "/fd/*") // the pattern is valid
 		for _, descriptor := range descriptors {
 			file, _ := os.Readlink(descriptor) // it may have been closed
@@ -139,9 +149,9 @@ func (n *node) view(ctx context.Context) (v containerView, err error) {
 			}
 		}
 	}
-	diff, err := n.engine.ContainerDiff(ctx, n.id, client.ContainerDiffOptions{})
+	diff, err := b.engine.ContainerDiff(ctx, b.id, client.ContainerDiffOptions{})
 	for _, change := range diff.Changes {
-		v.added[change.Path] = change.Kind == container.ChangeAdd
+		v.added[change.Path] = change.Kind == container.ChangeAdd // a modified path has an entry too
 	}
 	return v, err
 }

@@ -81,7 +81,8 @@ func upload(ctx context.Context, c *client.Client, container, target string, fil
 	return err
 }
 
-// uploadEntries creates directories and links in a container. Their names are relative to its root.
+// uploadEntries creates directories, links and empty files in a container. Their names are relative to its root. A link
+// replaces a directory.
 func uploadEntries(ctx context.Context, c *client.Client, container string, entries []*tar.Header) error {
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
@@ -93,6 +94,7 @@ func uploadEntries(ctx context.Context, c *client.Client, container string, entr
 	if err := w.Close(); err != nil {
 		return err
 	}
-	_, err := c.CopyToContainer(ctx, container, client.CopyToContainerOptions{DestinationPath: "/", Content: &archive})
+	_, err := c.CopyToContainer(ctx, container, client.CopyToContainerOptions{DestinationPath: "/", Content: &archive,
+		AllowOverwriteDirWithFile: true})
 	return err
 }

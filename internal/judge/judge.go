@@ -47,6 +47,7 @@ func Verdict(ctx context.Context, r rundir.Record, o Options) Result {
 	}
 	report := check(ctx, evidence, options)
 	doubtProjectData(r.Info.ProjectFiles, &report)
+	doubtAddedVolumes(r.Info.AddedVolumes, &report)
 	DoubtInherited(r.Info.Inherited, &report)
 	doubtCopiedProgram(r.Info.CopiedProgram, evidence.Incidents, &report)
 	doubtUnseenSyncs(r.Faults, &report)

@@ -170,6 +170,9 @@ func (r *running) finishLogs() (n int) {
 	if c, ok := r.cluster.(interface{ ProjectFiles() []string }); ok {
 		r.info.ProjectFiles = c.ProjectFiles()
 	}
+	if c, ok := r.cluster.(interface{ AddedVolumes() []string }); ok {
+		r.info.AddedVolumes = c.AddedVolumes()
+	}
 	if r.unwatchedAlone() {
 		record.AddNotes(&r.info.Scope, record.NoteDetail, writewatch.Alone)
 	}

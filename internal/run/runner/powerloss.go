@@ -1,12 +1,17 @@
 package runner
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"coup/checker/doubt"
 	"coup/checker/record"
 	"coup/cluster"
+	"coup/cluster/stray"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
@@ -30,8 +35,13 @@ func (s Setup) noteUnsyncedKept(scope *record.Scope) {
 
 // diskUse finds out whether a run's power losses could touch any data. They cannot if the nodes keep their data outside
 // the data directory. Nodes often write something there when they start, such as a lock file, so it counts only the
-// writes between the start of the workload and the first fault.
+// writes between the start of the workload and the first fault. Those may still be only a log, so if none of them was
+// synced, it also looks for data elsewhere.
 type diskUse struct {
+	began time.Time         // of the workload
+	syncs map[string]uint64 // on each node's data directory at that time
+	stray []string          // files out of reach that changed during a warm-up without a sync
+
 	before, after map[string]uint64 // mutating calls on each node's data directory at these two times, if they were read
 	watched       bool              // the workload has begun, on a cluster whose disks count calls
 	faulted       bool              // the first fault was injected
@@ -40,23 +50,38 @@ type diskUse struct {
 	place         string            // where the nodes should keep their data, if not only in {data}
 }
 
+// diskPatience bounds one inspection of all nodes' disks.
+const diskPatience = 30 * time.Second
+
 // A diskReporter is a cluster that can count the calls on its nodes' disks. A simulated cluster is none, because its
 // nodes have no other place for data.
 type diskReporter interface {
 	DiskReport(ctx context.Context, node string) (cluster.DiskReport, error)
 }
 
-// diskChanges returns how many calls have changed each node's data directory. It omits a node that does not report.
-func (r *running) diskChanges() map[string]uint64 {
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+// diskCounts returns how many calls have changed each node's data directory, and how many have synced it. It omits a
+// node that does not report.
+func (r *running) diskCounts() (changes, syncs map[string]uint64) {
+	ctx, cancel := context.WithTimeout(context.Background(), diskPatience)
 	defer cancel()
-	changes := map[string]uint64{}
+	changes, syncs = map[string]uint64{}, map[string]uint64{}
 	for _, node := range names(r.cluster) {
 		if disk, err := r.cluster.(diskReporter).DiskReport(ctx, node); err == nil {
 			changes[node] = disk.Counts.Changes
+			syncs[node] = disk.Counts.Syncs + disk.Counts.SyncsFailed + disk.Counts.SyncsDelayed
 		}
 	}
-	return changes
+	return changes, syncs
+}
+
+// grew reports whether any node's count is higher than before.
+func grew(before, after map[string]uint64) bool {
+	for node, count := range after {
+		if earlier, known := before[node]; known && count > earlier {
+			return true
+		}
+	}
+	return false
 }
 
 // watchDiskUse takes the first sample when the workload begins.
@@ -66,7 +91,8 @@ func (r *running) watchDiskUse(t record.Timeline) {
 	if t.Load == 0 || r.info.Timeline.Load > 0 || !counts || r.System.Traits().Failpoints {
 		return
 	}
-	r.disks = diskUse{before: r.diskChanges(), watched: true}
+	r.disks = diskUse{began: time.Now(), watched: true}
+	r.disks.before, r.disks.syncs = r.diskCounts()
 	if r.Options.DataOutOfReach {
 		r.disks.obstacle = r.Options.PowerLossObstacle
 	}
@@ -83,19 +109,40 @@ func (r *running) usesDisks() bool {
 	if len(r.disks.before) == 0 {
 		return true
 	}
-	for node, changes := range r.diskChanges() {
-		if before, known := r.disks.before[node]; known && changes > before {
-			return true
+	changes, _ := r.diskCounts()
+	return grew(r.disks.before, changes)
+}
+
+// findStrayData looks for data that a power loss cannot reach, at the end of the warm-up. A node that has synced its
+// data directory needs what it keeps there, so other files do not matter then.
+func (r *running) findStrayData() {
+	c, searches := r.cluster.(stray.Cluster)
+	if !searches || len(r.disks.syncs) == 0 || r.disks.faulted {
+		return
+	}
+	if _, syncs := r.diskCounts(); grew(r.disks.syncs, syncs) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), diskPatience)
+	defer cancel()
+	for _, node := range names(r.cluster) {
+		files, err := c.StrayFiles(ctx, node, r.disks.began)
+		if err != nil {
+			record.Warn(&r.info.Scope, fmt.Sprintf("coup could not look for data outside the data directory: %v.", err))
+		}
+		if len(files) > 0 {
+			slices.Sort(files)
+			r.disks.stray = slices.Compact(files)
+			return
 		}
 	}
-	return false
 }
 
 // Fault implements recorder.
 func (r *running) Fault(e nemesis.Event) error {
 	if e.Phase == nemesis.Install && e.Result != nemesis.ResultSkipped && r.disks.watched {
 		if !r.disks.faulted {
-			r.disks.after = r.diskChanges()
+			r.disks.after, _ = r.diskCounts()
 		}
 		off := 0
 		for _, process := range e.Processes {
@@ -117,15 +164,12 @@ func (r *running) Fault(e nemesis.Event) error {
 // the scope, because the other nodes or an auxiliary service may hold the data by design.
 func (d diskUse) report(info *rundir.Info, nodes int, services bool) {
 	const plainKills = "plain kills with --lose-unsynced=false."
-	if d.mostOff == 0 {
+	if d.mostOff == 0 || grew(d.before, d.after) && len(d.stray) == 0 {
 		return
 	}
 	why, remedy := "coup could not count the writes to the nodes' data directories.", "Repeat the run."
-	for node, after := range d.after {
-		before, known := d.before[node]
-		if known && after > before {
-			return
-		}
+	for node := range d.after {
+		_, known := d.before[node]
 		if known {
 			why = "no node wrote to its data directory, {data}, while the cluster served before the first fault."
 			remedy = "Make the nodes keep their data there, or test " + plainKills
@@ -133,6 +177,13 @@ func (d diskUse) report(info *rundir.Info, nodes int, services bool) {
 		if known && d.place != "" {
 			why = "no node wrote to " + d.place + " while the cluster served before the first fault."
 		}
+	}
+	if len(d.stray) > 0 {
+		const listed = 3
+		place := cmp.Or(d.place, "{data}")
+		why = "a node wrote to " + strings.Join(d.stray[:min(len(d.stray), listed)], " and ") +
+			", which a power loss does not reach, and no node synced a file in " + place + " before the first fault."
+		remedy = "Make the nodes keep their data in " + place + ", or test " + plainKills
 	}
 	if d.obstacle != "" {
 		why = d.obstacle + "."

@@ -39,6 +39,8 @@ func TestAPowerLossThatCouldTouchNoDataIsNotProven(t *testing.T) {
 		"a node wrote and another left": {use: diskUse{before: before, after: calls{"n1": 5}, mostOff: 3}, nodes: 3},
 		"only a new node wrote": {use: diskUse{before: before, after: calls{"n1": 4, "n3": 7}, mostOff: 3}, nodes: 3,
 			findings: 1},
+		"a node wrote its log there, and its data elsewhere": {nodes: 3, findings: 1,
+			use: diskUse{before: before, after: calls{"n1": 5}, stray: []string{"/db"}, mostOff: 3}},
 		"writes were not counted": {use: diskUse{before: before, mostOff: 3}, nodes: 3, findings: 1},
 		"containers write outside their volumes": {use: diskUse{before: before, after: before, mostOff: 3, place: "a volume"},
 			nodes: 3, findings: 1},

@@ -127,7 +127,10 @@ func (r *running) newRealtimeLoop(ctx, killCtx context.Context, nodes systems.Co
 	r.loop, l.exits.feed, l.logs, l.exits.rules, l.earlier = l, r.exits, r.logs, r.info.Check.Processes, r.earlier
 	l.announce, l.duration = r.announce, func() time.Duration { return r.liveDuration(l) }
 	l.maintenance = r.maintenanceState()
-	l.warmedUp = r.prepareSpares
+	l.warmedUp = func() {
+		r.findStrayData()
+		r.prepareSpares()
+	}
 	world.control = &workloadControl{loop: l, clients: world.Clients, flooder: flood}
 	l.successes.earlier, l.usesDisks = r.info.Check.Servers, r.usesDisks
 	// A lease may end with its connection.

@@ -102,7 +102,7 @@ func printedLabels(t *testing.T) (labels []string) {
 		"results/report/scope.go":    `\badd\(`,
 		"results/overview/*.go":      `\bfact\(`,
 		"results/failurerecord/*.go": `\bState = `,
-		"checker/guarantee/*.go":     `\t\t\{`,
+		"../checker/guarantee/*.go":  `\t\t\{`,
 		"../nemesis/condition.go":    `\bCondition = `,
 		"../checker/*/*.go":          `\b(?:NoteSchedule|LeaderExit) += `,
 	} {

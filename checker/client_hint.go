@@ -36,13 +36,15 @@ func (r *Report) hintAtRefusals(options Options) {
 	}
 }
 
-// hintAtRepetitions gives a hint to each stale read of a user's system that a repeated write explains as well.
+// hintAtRepetitions gives a hint to each stale read of a user's system that a repeated write explains as well. If
+// the history speaks against a lagging replica, it replaces the advice to allow stale reads, which would hide the bug.
 func (r *Report) hintAtRepetitions(ops []history.Op, options Options) {
 	if options.Client == "" {
 		return
 	}
 	for i, reason := range r.Reasons {
-		if reason.Hint != "" || reason.Checker != NameLinearizability || reason.Anomaly == nil {
+		advisesStaleReads := strings.HasSuffix(reason.Hint, staleReadsAdvice)
+		if reason.Hint != "" && !advisesStaleReads || reason.Checker != NameLinearizability || reason.Anomaly == nil {
 			continue
 		}
 		var ofKey []history.Op
@@ -54,7 +56,7 @@ func (r *Report) hintAtRepetitions(ops []history.Op, options Options) {
 		offends := func(op history.Op) bool { return op.F == history.Read && op.Return == reason.At }
 		switch at := slices.IndexFunc(ofKey, offends); {
 		case at < 0:
-		case mayShowRepetition(ofKey[at], ofKey):
+		case !advisesStaleReads && mayShowRepetition(ofKey[at], ofKey):
 			r.Reasons[i].Hint = "The write of this value was still under way when it was overwritten, " + repetitionAdvice
 		case hasUnknownWrite(ofKey[at], ops) && allNodesAgree(ofKey[at], ofKey):
 			r.Reasons[i].Hint = "The write of this value had an unknown outcome, and all nodes that were read next returned " +

@@ -98,7 +98,8 @@ func TestAnUnsyncedReplacementNeedsALaterCommit(t *testing.T) {
 		}
 		lost := u.losePower(nil)
 		require.Equal(t, c.want, u.readLog(), name)
-		require.Equal(t, c.want == "\x00\x00\x00", lost.Files[0].Outcome == cluster.FileZeroed, name)
+		zeroed := len(lost.Files) > 0 && lost.Files[0].Outcome == cluster.FileZeroed
+		require.Equal(t, c.want == "\x00\x00\x00", zeroed, name)
 	}
 }
 

@@ -47,6 +47,7 @@ func manual(t *testing.T) (text string) {
 func TestCommandsInDocsAreUpToDate(t *testing.T) {
 	t.Parallel()
 	text := strings.NewReplacer("\\\n", "", " -run ", " --run ").Replace(manual(t)) // execute accepts both forms
+	text = strings.ReplaceAll(text, "script=examples/", "script="+root+"/examples/")
 	commands := regexp.MustCompile(`(?m)^    (?:\$ )?(?:bin/)?coup ([a-z].*?)(?: \|\| .*| > [a-z]\S*)?$`).
 		FindAllStringSubmatch(text, -1)
 	require.Greater(t, len(commands), 60)

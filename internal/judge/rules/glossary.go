@@ -82,7 +82,7 @@ var glossary = []term{
 	{"round", "A script of overlapping faults, which are healed together."},
 	{"schedule", "The choice of which fault comes when. The default one adapts to the cluster."},
 	{"scope", "The part of a verdict that lists what was tested, and what was not."},
-	{"script", "A file of faults and their times, which `--faults script=FILE` injects."},
+	{"script", "A list of faults and waits, one step a line, which `--faults script=FILE` plays."},
 	{"seed", "The number from which a run derives its random choices. It does not determine the timing of real " +
 		"nodes."},
 	{"shard", "The share of a batch or sweep that one machine runs."},

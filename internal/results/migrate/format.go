@@ -59,7 +59,7 @@ func (f Format) current(text []byte) ([]byte, error) {
 		number = numbers.Version
 	}
 	if number != nil && json.Unmarshal(number, &version) != nil {
-		return nil, fmt.Errorf("its %s is not a number", f.field)
+		return nil, fmt.Errorf("its %s must be a whole number", f.field)
 	}
 	if f.unnumbered {
 		version = cmp.Or(version, 1)

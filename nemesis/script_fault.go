@@ -54,6 +54,9 @@ func scriptEffect(s script.Script) Effect {
 
 // canPlay returns an error that names the first step of s that c does not support.
 func canPlay(s script.Script, c cluster.Cluster) error {
+	if len(s.Steps) == 0 { // the list of faults asks whether a typical script would work
+		s = mustParse("isolate any")
+	}
 	for _, step := range s.Steps {
 		for _, missing := range primitives[step.Form].needs {
 			if err := missing(c); err != nil {

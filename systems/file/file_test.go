@@ -154,7 +154,7 @@ environment = { ME = "{id}" }`))
 	require.Equal(t, cluster.Process{
 		Arguments: []string{"--me", "n2@10.0.0.2:4100", "--all=1=http://10.0.0.1:7;2=http://10.0.0.2:7", "/d/x", "{{}",
 			"-v"},
-		Environment: []string{"ME=n2"}, Files: map[string][]byte{"a.conf": []byte("I am n2, /k")},
+		Environment: []string{"ME=n2"}, Files: map[string][]byte{"a.conf": []byte("I am n2, /k")}, Project: s.dir,
 	}, p)
 
 	s, err = Read(write(t, `image = "store:1"
@@ -234,7 +234,8 @@ start = ["cat", "x"]`
 		Begins: cluster.Auxiliary}
 	p, err := s.Process(ledger)
 	require.NoError(t, err)
-	require.Equal(t, cluster.Process{Image: "store:1", Arguments: []string{"cat", "x"}, Files: map[string][]byte{}}, p)
+	require.Equal(t, cluster.Process{Image: "store:1", Arguments: []string{"cat", "x"}, Files: map[string][]byte{},
+		Project: s.dir}, p)
 
 	require.NoError(t, s.Unpack())
 	require.False(t, s.Traits().Containers)

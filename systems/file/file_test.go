@@ -167,7 +167,7 @@ client = ["sh"]`))
 	p, err = s.Process(l)
 	require.NoError(t, err)
 	require.Equal(t, cluster.Process{Image: "store:1", Arguments: []string{"--port=8080", "-v"},
-		Files: map[string][]byte{}}, p)
+		Files: map[string][]byte{}, Project: s.dir}, p)
 	require.Equal(t, cluster.Traits{Containers: true, Port: 8080, Ports: []int{9090}, Start: 90 * time.Second}, s.Traits())
 
 	s, err = Read(write(t, `start = ["sh", "--ledger={ledger}"]
@@ -241,7 +241,8 @@ start = ["cat", "x"]`
 	require.False(t, s.Traits().Containers)
 	p, err = s.Process(node)
 	require.NoError(t, err)
-	require.Equal(t, cluster.Process{Arguments: []string{"-c", "server"}, Files: map[string][]byte{}}, p)
+	require.Equal(t, cluster.Process{Arguments: []string{"-c", "server"}, Files: map[string][]byte{},
+		Project: s.dir}, p)
 	p, err = s.Process(ledger)
 	require.NoError(t, err)
 	require.Equal(t, "cat", filepath.Base(p.Program))

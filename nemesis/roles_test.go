@@ -245,7 +245,12 @@ func (s *roleStore) Cut(ctx context.Context, links []cluster.Link) error {
 }
 
 // Watch implements nemesis.Watcher.
-func (s *roleStore) Watch() nemesis.Watch { return nemesis.Watch{Now: time.Since(s.began)} }
+func (s *roleStore) Watch() nemesis.Watch {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Since(s.began)
+	return nemesis.Watch{Now: now, Nodes: []nemesis.WatchedNode{{ID: s.leader, Asked: now, Role: nemesis.RoleLeader}}}
+}
 
 // StopClients implements nemesis.WorkloadController.
 func (s *roleStore) StopClients(context.Context) (resume func()) { return func() {} }

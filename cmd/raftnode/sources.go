@@ -22,6 +22,9 @@ func variable(flag string) string {
 // fillIn sets the flags that are missing from the command line, from the environment or else from the --config file.
 // Each error is one line, and names the source of the setting.
 func fillIn(s *pflag.FlagSet) error {
+	if removed := variable("at-max-reign"); os.Getenv(removed) != "" { // an unknown flag is an error too
+		return fmt.Errorf("%s is not a setting: use %s", removed, variable("at-max-leader-ticks"))
+	}
 	var all []string
 	s.VisitAll(func(f *pflag.Flag) { all = append(all, f.Name) })
 	if err := fromEnvironment(s, all...); err != nil {

@@ -60,6 +60,11 @@ func TestMistakesInAFileAreNamed(t *testing.T) {
 }
 
 // Catches a data directory command that ignores the environment variables that configure the node.
+func TestARemovedVariableIsNotIgnored(t *testing.T) {
+	t.Setenv("RAFTNODE_AT_MAX_REIGN", "exit")
+	require.ErrorContains(t, fillIn(pflag.NewFlagSet("", pflag.ContinueOnError)), "use RAFTNODE_AT_MAX_LEADER_TICKS")
+}
+
 func TestCommandsOnADirectoryReadTheEnvironment(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "missing")
 	lines := [][]string{{"dump"}, {"restore", "--from", missing}, {"recover", "--accept-data-loss"}}

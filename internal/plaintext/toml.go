@@ -20,19 +20,36 @@ func DecodeTOML(text []byte, into any) error {
 	if !located {
 		return err
 	}
-	row, _ := wrong.Position()
+	row, column := wrong.Position()
 	key := strings.Join(wrong.Key(), ".")
 	if _, unknown := errors.AsType[*toml.StrictMissingError](err); unknown {
 		return fmt.Errorf("line %d: there is no key %s%s", row, key, misplaced(reflect.TypeOf(into), wrong.Key()))
 	}
-	if at, cause := typographic(strings.Split(string(text), "\n"), row); cause != "" {
+	lines := strings.Split(string(text), "\n")
+	if at, cause := typographic(lines, row); cause != "" {
 		return fmt.Errorf("line %d: %s", at, cause)
+	}
+	if key != "" && row <= len(lines) {
+		key += inlineKey(lines[row-1], column)
 	}
 	problem := strings.ReplaceAll(internals.ReplaceAllString(wrong.Error(), ""), "\n", " ")
 	if key != "" {
 		problem = key + ": " + problem
 	}
 	return fmt.Errorf("line %d: %s%s", row, problem, quotingAdvice(text, row))
+}
+
+// beforeInlineValue matches a line up to a value in an inline table.
+var beforeInlineValue = regexp.MustCompile(`\{(?:.*,)?\s*([\w.-]+)\s*=\s*$`)
+
+// inlineKey returns the key of the value at a column, after a dot, if that is in an inline table. The decoder names
+// only the table.
+func inlineKey(line string, column int) string {
+	m := beforeInlineValue.FindStringSubmatch(line[:min(len(line), max(0, column-1))])
+	if m == nil {
+		return ""
+	}
+	return "." + m[1]
 }
 
 // internals matches the parts of the decoder's messages that mean nothing to the author of a file.

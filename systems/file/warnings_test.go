@@ -58,6 +58,7 @@ func TestLikelyMistakesAreNamed(t *testing.T) {
 		require.Contains(t, strings.Join(s.Warnings(), "\n"), want)
 	}
 	for text, want := range map[string]string{
+		"start = ['s']\nstop = {signal = 'INT', within = 5}":         "line 3: stop.within: cannot decode TOML integer into string",
 		"start = ['s', 4100]":                                        "line 2: start: cannot decode TOML integer into string",
 		"start = ['s']\nports = [1, '2']":                            "line 3: ports: cannot decode TOML string into int",
 		"start = ['s']\n[environment]\nnodes = 3":                    "line 4: environment.nodes: ",

@@ -1,9 +1,13 @@
 package soak
 
 import (
+	"cmp"
+	"encoding/json"
 	"path/filepath"
 
 	"coup/internal/results/archive"
+	"coup/internal/results/rundir"
+	"coup/internal/run/runner"
 	"coup/internal/spec"
 )
 
@@ -29,9 +33,20 @@ func Latest(results string, arguments []string) (string, error) {
 	}
 	for _, dir := range dirs {
 		info, _, err := Recorded(dir)
-		if err == nil && len(info.Command) > 0 && spec.Parse(info.Command[1:]).Equal(spec.Parse(arguments)) {
+		if err == nil && wasStartedWith(info, spec.Parse(arguments)) {
 			return dir, nil
 		}
 	}
 	return "", nil
+}
+
+// wasStartedWith reports whether a soak's command line means the same as another, which may also name the system that
+// the soak has tested by default.
+func wasStartedWith(info rundir.Info, typed spec.Spec) bool {
+	var o runner.Options
+	if len(info.Command) == 0 || json.Unmarshal(info.Options, &o) != nil {
+		return false
+	}
+	stored := spec.Parse(info.Command[1:])
+	return stored.Equal(typed) || stored.WithDefault("system", cmp.Or(o.System, "raftnode")).Equal(typed)
 }

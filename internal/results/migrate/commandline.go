@@ -14,10 +14,13 @@ var renamedFlags = map[string]string{"max-reign": "max-leadership", "out": "outp
 
 // Arguments returns a stored command line of coup in today's flags and fault names. It may start with the program's
 // name. Words that need no change stay as they are.
-func Arguments(stored []string) []string {
+func Arguments(stored []string) []string { return argumentsOf("", stored) }
+
+// argumentsOf is like [Arguments], for a run that tested a system unless its command line names another.
+func argumentsOf(tested string, stored []string) []string {
 	words := slices.Clone(stored)
 	flags := flagsIn(words)
-	values := map[string]string{}
+	values := map[string]string{"system": tested}
 	for _, f := range flags {
 		values[f.name] = f.value()
 	}
@@ -51,6 +54,27 @@ func Arguments(stored []string) []string {
 
 // ShellLine is like [Arguments], for a command line that was stored as one text, such as the one that repeats a run.
 func ShellLine(stored string) string { return strings.Join(Arguments(strings.Split(stored, " ")), " ") }
+
+// resolveFaultsFile replaces --faults-file in the command line of a run with the faults that the run has read from it,
+// since the file may have changed or be gone. Its command to repeat it has those.
+func resolveFaultsFile(info jsonObject) {
+	words := stringsAt(info, "command")
+	resolved := flagsIn(strings.Fields(valueAt[string](info, "options", "repeat")))
+	faults := slices.IndexFunc(resolved, func(f flag) bool { return f.name == "faults" })
+	if faults < 0 || slices.ContainsFunc(resolved, func(f flag) bool { return f.name == "endpoints" }) {
+		return
+	}
+	for _, f := range flagsIn(words) {
+		if f.name == "faults-file" {
+			f.rename("faults")
+			f.set(strings.Trim(resolved[faults].value(), "'"))
+		}
+	}
+	command := valueAt[[]any](info, "command")
+	for i, word := range words {
+		command[i] = word
+	}
+}
 
 // faultsInFile returns the selection in a faults file as a value of --faults. It returns "" if the file is gone.
 // The flag then stays, and a command that is given it says what to use instead.

@@ -9,6 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+func TestAUsersFaultKeepsItsNameInACommandLine(t *testing.T) {
+	stored := []string{"coup", "soak", "--faults", "island"}
+	require.Equal(t, stored, argumentsOf("coup.toml", stored))
+	require.Equal(t, "isolated-removal", argumentsOf("", stored)[3])
+}
+
 func TestFaultNameKeepsWhatSurroundsTheName(t *testing.T) {
 	for stored, want := range map[string]string{
 		"island": "isolated-removal", "-rest": "-corruption", "rehang:3": "switch-upstream:3",

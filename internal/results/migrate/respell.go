@@ -3,7 +3,6 @@ package migrate
 import (
 	"cmp"
 	"encoding/json"
-	"slices"
 	"strings"
 )
 
@@ -45,7 +44,7 @@ func respellField(key string, value any, system string) any {
 		return respellFaults(value, system)
 	case "command", "cell", "arguments":
 		if words := stringsAt(value); words != nil {
-			return Arguments(words)
+			return argumentsOf(system, words)
 		}
 	case "settings", "declared", "defaults", "resolved":
 		if words := stringsAt(value); words != nil {
@@ -114,7 +113,7 @@ func respellSettings(words []string, system string) []string {
 		}
 		words[i] = "--node-flag=[" + strings.Join(flags, ",") + "]"
 	}
-	return Arguments(slices.Concat([]string{"--system=" + system}, words))[1:]
+	return argumentsOf(system, words)
 }
 
 func respellOptions(options any) any {

@@ -18,6 +18,7 @@ func SoakRecords() Format {
 		if begun := valueAt[jsonObject](line, "begun"); begun != nil {
 			system = valueAt[string](begun, "info", "options", "system")
 			nodes = stringsAt(begun, "info", "check", "members")
+			resolveFaultsFile(valueAt[jsonObject](begun, "info"))
 		}
 		if version == 1 {
 			addSoakGaps(line)

@@ -15,7 +15,7 @@ const (
 	ownKillNode  = "own-kill-node"
 )
 
-// compatible lists the stores that rely on what earlier releases of coup allowed.
+// compatible lists the stores that rely on documented behavior which a change of coup could easily break.
 var compatible = []guarantee{
 	{sharesAToken, "is correct, and its client reads a file that n1 writes to its working directory", record.Pass, cuts,
 		"registers", alike},

@@ -1,6 +1,7 @@
 package stored
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -41,6 +42,19 @@ func TestTodaysCommandLineFindsItsSoak(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, only(t, project, "results/runs/soak/*"), found)
 		})
+	}
+}
+
+// The changelog tells users to replace the file with --faults, and to add --system beside a coup.toml.
+func TestASoakIsFoundAfterTheStepsOfTheChangelog(t *testing.T) {
+	project := unpack(t, "04ec85d7-soak-with-file")
+	require.NoError(t, os.Remove(filepath.Join(project, "faults.toml")))
+	command := soakLoad + "--nodes 3 --faults isolated-removal,kill-leader --max-leadership 0 --window 2s " +
+		"--interval 1s --warm-up 200ms --overtime 0s --system "
+	for system, want := range map[string]string{"raftnode": only(t, project, "results/runs/soak/*"), "etcd": ""} {
+		found, err := soak.Latest(filepath.Join(project, "results"), strings.Fields(command+system))
+		require.NoError(t, err)
+		require.Equal(t, want, found)
 	}
 }
 

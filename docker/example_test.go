@@ -20,7 +20,7 @@ func ExampleEnvironment_Capabilities() {
 }
 
 // A dry run lists what killed runs have left behind, without removing it. It needs a Docker daemon.
-func ExampleClean() {
+func ExampleEnvironment_Clean() {
 	leftovers, err := docker.Environment{}.Clean(context.Background(), docker.CleanOptions{DryRun: true})
 	if err != nil {
 		log.Fatal(err)

@@ -28,12 +28,6 @@ import (
 // Report reports the state of a node's disk, clock, messages and failpoint.
 type Report = faultspec.Failpoints
 
-// diskReport reports the active disk faults and their effects.
-type diskReport = faultspec.DiskReport
-
-// messagesReport reports the active message faults and their effects.
-type messagesReport = faultspec.MessagesReport
-
 // maxBody limits the size of a request, in bytes.
 const maxBody = 4 << 10
 

@@ -10,7 +10,6 @@ import (
 	"coup/checker"
 	"coup/checker/growth"
 	"coup/checker/record"
-	facts "coup/checker/record"
 	"coup/history"
 	"coup/internal/judge/actions"
 	"coup/internal/results/answers"
@@ -53,7 +52,7 @@ func startTime(e record.Evidence, node string, began time.Duration) (took time.D
 		}
 	}
 	for _, i := range e.Incidents { // the record omits a status that has not changed
-		if i.Kind == facts.IncidentServed && i.Node == node && i.Since >= began {
+		if i.Kind == record.IncidentServed && i.Node == node && i.Since >= began {
 			first = min(first, i.At)
 		}
 	}
@@ -63,14 +62,14 @@ func startTime(e record.Evidence, node string, began time.Duration) (took time.D
 // ended reports whether a node's process exited or was killed within a span. A later response comes from another one.
 func ended(e record.Evidence, node string, span record.Span) bool {
 	within := func(at time.Duration) bool { return at > span.From && at < span.To }
-	exited := func(i facts.Incident) bool { return i.Exit != nil && i.Node == node && within(i.At) }
+	exited := func(i record.Incident) bool { return i.Exit != nil && i.Node == node && within(i.At) }
 	killed := func(a actions.Action) bool { return slices.Contains(a.Killed, node) && within(a.From) }
 	return slices.ContainsFunc(e.Incidents, exited) || slices.ContainsFunc(actions.Of(e), killed)
 }
 
 // latencies returns the median latency of the workload's successful operations, for each second in which some began.
 func latencies(e record.Evidence) map[time.Duration]time.Duration {
-	load, took := facts.LoadPhase(e), map[time.Duration][]time.Duration{}
+	load, took := record.LoadPhase(e), map[time.Duration][]time.Duration{}
 	for i := range e.Ops {
 		if op := &e.Ops[i]; op.Outcome == history.OK && op.Invoke >= load.From && op.Invoke < load.To {
 			second := op.Invoke.Truncate(time.Second)
@@ -96,7 +95,7 @@ func liveData(ops []history.Op, size, largest int, versions bool) (bytes float64
 	for i := range ops {
 		op := &ops[i]
 		switch {
-		case op.Outcome == history.Fail || !facts.IsChange(op):
+		case op.Outcome == history.Fail || !record.IsChange(op):
 		case op.F.OfRegister():
 			if replaced, ok := registers[op.Key]; ok && versions {
 				bytes += float64(entryOverhead + replaced)

@@ -10,7 +10,6 @@ import (
 	"coup/checker"
 	"coup/checker/doubt"
 	"coup/checker/record"
-	facts "coup/checker/record"
 	"coup/history"
 	"coup/internal/judge"
 	"coup/internal/judge/exits"
@@ -62,7 +61,7 @@ func TestFailuresOfAnInterruptedWindowOutlastAResume(t *testing.T) {
 func TestAnExitAfterTheLastWindowOutlastsAResume(t *testing.T) {
 	k := soakDir(t, windowRecord{})
 	rest := judge.Remainder{Rules: exits.Rules{Past: exits.Past{Served: []string{"n1"}}},
-		Incidents: []facts.Incident{{Kind: facts.IncidentExit, Node: "n1", Exit: &facts.Exit{Status: "exit status 1"}}}}
+		Incidents: []record.Incident{{Kind: record.IncidentExit, Node: "n1", Exit: &record.Exit{Status: "exit status 1"}}}}
 	require.NoError(t, k.appendRecord(soakFile{Ended: &endRecord{Interrupted: true, Windows: 1, Remainder: rest}}))
 	require.NotEqual(t, record.Pass, resumeAndEnd(t, k))
 }
@@ -95,8 +94,8 @@ func TestRecordsOfSchema1AreMigrated(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(text, migrate.SoakRecords().Into(&line)))
 	require.Equal(t, time.Minute, line.Window.Tested)
-	require.Equal(t, facts.GapUnfinished, line.Ended.Findings[0].Gap)
-	for i, gap := range []string{facts.GapCoverage, "", facts.GapUnfinished} {
+	require.Equal(t, record.GapUnfinished, line.Ended.Findings[0].Gap)
+	for i, gap := range []string{record.GapCoverage, "", record.GapUnfinished} {
 		require.Equal(t, gap, r.Reasons[i].Gap)
 		require.Equal(t, gap, line.Window.Gaps[r.Reasons[i].Text])
 	}

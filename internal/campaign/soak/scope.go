@@ -6,7 +6,7 @@ import (
 
 	"coup/checker"
 	"coup/checker/model"
-	facts "coup/checker/record"
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/systems"
 )
@@ -26,7 +26,7 @@ func (k *soaking) noteLimits(window int, r checker.Report) {
 	if slices.ContainsFunc(r.Checkers, func(c checker.Result) bool {
 		return !c.Skipped && slices.Contains(windowOnly, c.Name)
 	}) {
-		facts.AddNotes(r.Scope, facts.NoteDetail,
+		record.AddNotes(r.Scope, record.NoteDetail,
 			"Leaders, terms, indexes and revisions were compared only within each window.")
 	}
 	if k.redelivers() {

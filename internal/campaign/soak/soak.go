@@ -17,7 +17,6 @@ import (
 	"coup/checker/model"
 	"coup/checker/progress"
 	"coup/checker/record"
-	facts "coup/checker/record"
 	"coup/checker/stats"
 	"coup/cluster/pinned"
 	"coup/internal/format"
@@ -113,7 +112,7 @@ type Report struct {
 	Windows   []Window               `json:"windows"` // the latest, at most 1,000
 	Whole     checker.Report         `json:"-"`       // all windows merged into one report, for display
 	Dir       string                 `json:"-"`       // the soak's directory
-	Endpoints []facts.Endpoint       `json:"-"`       // the nodes, if they are endpoints
+	Endpoints []record.Endpoint      `json:"-"`       // the nodes, if they are endpoints
 	Repeat    string                 `json:"-"`       // the command that repeats the soak
 }
 
@@ -443,8 +442,8 @@ func (k *soaking) window(ctx, killCtx context.Context, n int, setup runner.Setup
 		Memory: memory, Before: before, After: after, since: since,
 		Again: len(again), Age: k.report.Age.After(evidence, record.Never),
 	}
-	w.StarvedBefore = facts.Overlap(evidence.Starved, record.Span{To: before})
-	w.StarvedAfter = facts.Overlap(evidence.Starved, record.Span{From: evidence.Timeline.End - after, To: record.Never})
+	w.StarvedBefore = record.Overlap(evidence.Starved, record.Span{To: before})
+	w.StarvedAfter = record.Overlap(evidence.Starved, record.Span{From: evidence.Timeline.End - after, To: record.Never})
 	reasons := judge.Window{Report: checked, Plan: info.Plan}.Reasons()
 	if w.Stalled = ctx.Err() == nil && k.mayRepeat(evidence, reasons); !w.Stalled {
 		w.Tested = testedTime(w.Took, evidence)

@@ -16,7 +16,6 @@ import (
 	"coup/checker"
 	"coup/checker/progress"
 	"coup/checker/record"
-	facts "coup/checker/record"
 	"coup/checker/stats"
 	"coup/history"
 	"coup/internal/results/rundir"
@@ -29,7 +28,7 @@ func TestWindowsAddUp(t *testing.T) {
 		return &soaking{Soak: Soak{WindowEnded: func(Window) {}}, report: Report{Verdict: record.Pass, Dir: t.TempDir()}}
 	}
 	few := record.Reason{Verdict: record.Inconclusive, Checker: checker.NameCoverage, Text: "Only 3.",
-		Gap: facts.GapCoverage}
+		Gap: record.GapCoverage}
 	torn := record.Reason{Verdict: record.Inconclusive, Checker: checker.NameCoverage,
 		Text: "history.jsonl has lost 3 of its lines."}
 	plan := []record.Plan{{Fault: "split", Count: 1, KeepsQuorum: true}}
@@ -270,7 +269,7 @@ func TestAViolationInAnInterruptedWindowCounts(t *testing.T) {
 	broken := checker.Report{Reasons: []record.Reason{{Verdict: record.Violation, Checker: checker.NameLinearizability,
 		Text: "k1 is not."}}}
 	few := checker.Report{Reasons: []record.Reason{{Verdict: record.Inconclusive, Checker: runner.NameRun,
-		Text: "Interrupted after 7s.", Gap: facts.GapUnfinished}}}
+		Text: "Interrupted after 7s.", Gap: record.GapUnfinished}}}
 	for want, cut := range map[record.Verdict]checker.Report{record.Violation: broken, record.Pass: few} {
 		k := soakDir(t, windowRecord{}, windowRecord{Report: cut, Early: true})
 		require.NoError(t, k.appendRecord(soakFile{Resumed: &resumeRecord{At: time.Now(),

@@ -9,7 +9,6 @@ import (
 	"coup/checker"
 	"coup/checker/doubt"
 	"coup/checker/record"
-	facts "coup/checker/record"
 )
 
 var (
@@ -24,7 +23,7 @@ func TestOnlyWhatAStallExplainsIsRepeated(t *testing.T) {
 	var k soaking
 	require.True(t, k.mayRepeat(frozen, []record.Reason{excusedDelay}))
 	require.False(t, k.mayRepeat(frozen, nil))
-	few := []record.Reason{{Verdict: record.Inconclusive, Checker: checker.NameCoverage, Gap: facts.GapCoverage}}
+	few := []record.Reason{{Verdict: record.Inconclusive, Checker: checker.NameCoverage, Gap: record.GapCoverage}}
 	require.True(t, k.mayRepeat(frozen, few))
 	require.False(t, k.mayRepeat(record.Evidence{Timeline: frozen.Timeline}, few))
 	for _, other := range []record.Reason{

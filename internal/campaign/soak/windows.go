@@ -11,7 +11,6 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
-	facts "coup/checker/record"
 	"coup/internal/judge"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/outcome"
@@ -54,7 +53,7 @@ func (k *soaking) addWindow(w Window, plan []record.Plan) error {
 	k.report.Tested += w.Tested
 	k.report.Age = w.Age
 	located := w.Report
-	located.Scope = facts.ScopeIn(located.Scope, report.Within(k.report.Dir, w.Dir))
+	located.Scope = record.ScopeIn(located.Scope, report.Within(k.report.Dir, w.Dir))
 	k.total.add(w.Number, located, w.since)
 	k.total.addFailures(w.Number, w.Report, w.since, report.Within(k.report.Dir, w.Dir))
 	k.report.Ops += w.Report.Stats.Invoked
@@ -178,7 +177,7 @@ func (k *soaking) checkWhole(interrupted bool) {
 		k.checkCoverage()
 	}
 	if interrupted {
-		k.add(record.Reason{Verdict: record.Inconclusive, Checker: runner.NameRun, Gap: facts.GapUnfinished,
+		k.add(record.Reason{Verdict: record.Inconclusive, Checker: runner.NameRun, Gap: record.GapUnfinished,
 			Text: fmt.Sprintf("Interrupted after %v.", k.report.Took.Round(time.Second))})
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
+	"slices"
 	"sync"
 	"testing"
 
@@ -70,7 +72,11 @@ func TestMeasureCoversAllProcesses(t *testing.T) {
 	require.LessOrEqual(t, table.Began(root), Uptime())
 	use, ok := Measure(pids)
 	require.True(t, ok)
-	require.InDelta(t, 2*hogMemory+16<<20, use.Memory, 16<<20)
+	require.GreaterOrEqual(t, float64(use.Memory), float64(2*hogMemory))
+	build, _ := debug.ReadBuildInfo()
+	if !slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		require.InDelta(t, 2*hogMemory+16<<20, use.Memory, 16<<20) // the race detector multiplies it
+	}
 	require.InDelta(t, 2*hogFiles+25, use.Files, 25)
 	require.InDelta(t, 2*hogThreads+25, use.Threads, 25)
 

@@ -1,5 +1,8 @@
 """A server that logs every secret that it knows, and keeps one in its data."""
-import base64, os, socket, sys
+import base64
+import os
+import socket
+import sys
 
 address, data, login = sys.argv[1:]
 password = os.environ["STORE_PASSWORD"]

@@ -125,7 +125,7 @@ func TestVerdicts(t *testing.T) {
 		"a long gap in which nobody asked": {func(e *record.Evidence) {
 			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(20_000) && op.Invoke < at(26_000) })
 		}, Options{MaxGap: 5 * time.Second}, record.Pass, ""},
-		"a long gap in which the whole machine stood still": {func(e *record.Evidence) {
+		"a long gap in which the whole machine was stalled": {func(e *record.Evidence) {
 			e.Ops = without(e.Ops, func(op history.Op) bool { return op.Invoke > at(20_000) && op.Invoke < at(26_000) })
 			e.Ops = append(e.Ops, failed(read(90, 20_100, 26_000, 0)))
 			e.Stalls = []record.Span{{From: at(20_200), To: at(25_900)}}
@@ -153,7 +153,7 @@ func TestVerdicts(t *testing.T) {
 			e.Ops = append(e.Ops, failed(read(90, 20_100, 22_000, 0)), failed(read(90, 26_010, 26_100, 0)))
 			e.Stalls = []record.Span{{From: at(20_200), To: at(24_900)}}
 		}, Options{MaxGap: 2 * time.Second}, record.Unavailable, ""},
-		"final reads while the machine stood still": {func(e *record.Evidence) {
+		"final reads while the machine was stalled": {func(e *record.Evidence) {
 			e.Ops = append(e.Ops, on(write(90, 59_000, 59_001, 1), "lonely"))
 			e.Timeline.End = e.Timeline.Final + at(20_000)
 			e.Stalls = []record.Span{{From: e.Timeline.Final + at(1000), To: e.Timeline.Final + at(16_000)}}
@@ -184,7 +184,7 @@ func TestVerdicts(t *testing.T) {
 				"2s; 2 were attempted. " +
 				"However, coup was stalled for 55.8 of the run's 62.0 s: its process or the whole machine stood still. " +
 				"Repeat the run on a less busy machine."},
-		"not healed while the machine stood still": {func(e *record.Evidence) {
+		"not healed while the machine was stalled": {func(e *record.Evidence) {
 			f := &e.Faults[0]
 			f.Healing, f.Reason, e.Stalls = record.NotHealed, "no answer in time", []record.Span{{From: f.To + 1, To: f.To + at(15_000)}}
 		}, Options{}, record.Inconclusive, ""},
@@ -207,12 +207,12 @@ func TestVerdicts(t *testing.T) {
 			f.Attempt, f.Reason = record.Indeterminate, "the process still runs"
 			e.Faults = append(e.Faults, f)
 		}, Options{}, record.Inconclusive, "kill-leader, injected at 20.000 s, was not proven active: the process still runs."},
-		"not proven once, as the machine stood still": {func(e *record.Evidence) {
+		"not proven once, as the machine was stalled": {func(e *record.Evidence) {
 			f := fault("kill-leader", 20_000, 21_000)
 			f.Attempt, e.Stalls = record.Indeterminate, []record.Span{{From: f.Begun, To: f.From}}
 			e.Faults = append(e.Faults, f)
 		}, Options{}, record.Pass, ""},
-		"never proven, as the machine stood still": {func(e *record.Evidence) {
+		"never proven, as the machine was stalled": {func(e *record.Evidence) {
 			f := &e.Faults[0]
 			f.Attempt, f.Reason, e.Stalls = record.Indeterminate, "no answer in time", []record.Span{{From: f.Begun, To: f.From}}
 		}, Options{}, record.Inconclusive, "kill-leader, injected at 10.000 s, was not proven active: no answer in time."},
@@ -227,7 +227,7 @@ func TestVerdicts(t *testing.T) {
 			"Too few operations succeeded before the first fault: 9, and 20 are required."},
 		"killed in mid-run": {func(e *record.Evidence) { e.Timeline = record.Timeline{Load: at(1000)} }, Options{}, record.Inconclusive,
 			"The run was cut short during the workload; its history was checked up to 61.010 s."},
-		"killed, with a fault in force": {func(e *record.Evidence) {
+		"killed, with an active fault": {func(e *record.Evidence) {
 			e.Timeline = record.Timeline{Load: at(1000), Quiet: at(60_500), Final: at(60_800)}
 			e.Faults[1].Healing, e.Faults[1].To, e.Faults[1].Cleared = record.Unhealed, record.Never, record.Never
 		}, Options{}, record.Inconclusive,

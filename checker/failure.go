@@ -15,7 +15,7 @@ type Failure struct {
 	Signature string `json:"signature"`
 	// Anomaly is the signature without the circumstances, such as "after a crash in the first start".
 	Anomaly string `json:"anomaly"`
-	// Kind is that of the first symptom. It is empty if Signature is a former one.
+	// Kind is the anomaly kind of the first symptom. It is empty if Signature is a former signature.
 	Kind record.AnomalyKind `json:"kind,omitempty"`
 	// Cause is the kind of fault that is suspected, such as "power loss" or "torn-write, then power loss". It is
 	// "no fault" if there is no suspect.

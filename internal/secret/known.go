@@ -20,7 +20,7 @@ type set struct {
 
 // A value is one secret.
 type value struct {
-	name, text string // name is that of its variable, or empty
+	name, text string // name is the variable's name, or empty
 	// distinctive means that the text is unlikely to occur by chance, so it is masked wherever it occurs.
 	distinctive bool
 	hints       [][]string // see hints; nil unless it is distinctive

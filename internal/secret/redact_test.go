@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// withVariables makes the secrets of the process those of the variables, until the test ends.
+// withVariables replaces the secrets of the process with the secrets in the variables, until the test ends.
 func withVariables(t testing.TB, variables ...string) {
 	before := latest.Swap(new(set))
 	t.Cleanup(func() { latest.Store(before) })

@@ -66,7 +66,7 @@ func injected(s *record.Scope) string {
 	return "no faults were injected"
 }
 
-// disruptions returns those of a verdict. If it has not counted them, only the exits with a timed recovery are known.
+// disruptions returns a verdict's disruptions. If it has no count, only the exits with a timed recovery are known.
 func disruptions(r checker.Report) *record.Disruptions {
 	if r.Scope.Disruptions != nil {
 		return r.Scope.Disruptions

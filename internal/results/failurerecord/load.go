@@ -117,7 +117,7 @@ func withoutMalformedEntries(text []byte) []byte {
 }
 
 // decodeList returns the valid elements of the array at the start of text, and why the first other one was skipped.
-// format is that of the record. valid may be nil.
+// format is the record's format. valid may be nil.
 func decodeList[T any](text []byte, format, limit int, valid func(T) bool) (list []T, problem error) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	token, err := d.Token()

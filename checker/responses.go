@@ -77,9 +77,9 @@ func impossibleResponses(ops []history.Op, kinds map[string][]history.Op,
 	var all []response
 	for i := range ops {
 		if why, is := strings.CutPrefix(ops[i].Error, history.ErrorImpossible); is {
-			findings := sqlspec.Findings{{Detail: strings.TrimLeft(why, ": ")}}
-			if ops[i].SQL != "" || ops[i].Findings != "" {
-				findings = sqlspec.DecodeFindings(ops[i].Findings, findings[0].Detail)
+			findings := sqlspec.DecodeFindings(ops[i].Findings)
+			if len(findings) == 0 {
+				findings = sqlspec.Findings{{Detail: strings.TrimLeft(why, ": ")}}
 			}
 			for _, f := range findings {
 				all = append(all, response{&ops[i], f})

@@ -2,6 +2,7 @@ package checker
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -59,21 +60,22 @@ func TestAReportOfDamageIsNoViolationAfterDamage(t *testing.T) {
 	}
 	powerLoss, failedCall := fault(20, faultspec.FilesUnsynced), fault(10, faultspec.FilesFailedCall)
 	for name, c := range map[string]struct {
-		why    string
+		damage bool
 		faults []record.Fault
 		want   record.Verdict
 	}{
-		"power loss":          {"[damage] ", []record.Fault{powerLoss}, record.Violation},
-		"modified files":      {"[damage] ", []record.Fault{fault(10, faultspec.FilesModified)}, record.Inconclusive},
-		"a later fault":       {"[damage] ", []record.Fault{fault(60, faultspec.FilesModified)}, record.Violation},
-		"a wrong result":      {"", []record.Fault{fault(10, faultspec.FilesModified)}, record.Violation},
-		"a failed call":       {"[damage] ", []record.Fault{failedCall}, record.Inconclusive},
-		"recovered from that": {"[damage] ", []record.Fault{failedCall, powerLoss}, record.Violation},
+		"power loss":          {true, []record.Fault{powerLoss}, record.Violation},
+		"modified files":      {true, []record.Fault{fault(10, faultspec.FilesModified)}, record.Inconclusive},
+		"a later fault":       {true, []record.Fault{fault(60, faultspec.FilesModified)}, record.Violation},
+		"a wrong result":      {false, []record.Fault{fault(10, faultspec.FilesModified)}, record.Violation},
+		"a failed call":       {true, []record.Fault{failedCall}, record.Inconclusive},
+		"recovered from that": {true, []record.Fault{failedCall, powerLoss}, record.Violation},
 	} {
 		found := impossibleResponses([]history.Op{
 			{Node: "n1", Class: sqlspec.Audit, Outcome: history.OK, Invoke: 30, Return: 31},
 			{Node: "n1", Outcome: history.Fail, Invoke: 49, Return: 50, SQL: "SELECT 1;",
-				Error: history.ErrorImpossible + ": " + c.why + "bad page"}}, nil, c.faults...)
+				Error:    history.ErrorImpossible + ": [damage] bad page",
+				Findings: fmt.Sprintf(`[{"detail":"bad page","damage":%t}]`, c.damage)}}, nil, c.faults...)
 		_, reasons := record.Conclude(found)
 		require.Len(t, reasons, 1, name)
 		require.Equal(t, c.want, reasons[0].Verdict, name)
@@ -84,7 +86,7 @@ func TestAReportOfDamageIsNoViolationAfterDamage(t *testing.T) {
 // Catches a known finding that hides the others of its audit.
 func TestEachFindingOfAnAuditIsAnAnomaly(t *testing.T) {
 	found := impossibleResponses([]history.Op{{Outcome: history.Fail, SQL: "SELECT 1;",
-		Error: history.ErrorImpossible + ": one\nAlso: two"}}, nil)
+		Error: history.ErrorImpossible + ": one\nAlso: two", Findings: `[{"detail":"one"},{"detail":"two"}]`}}, nil)
 	_, reasons := record.Conclude(found)
 	require.Len(t, reasons, 2)
 	require.Equal(t, "two", reasons[1].Anomaly.Message)

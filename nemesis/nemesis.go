@@ -194,6 +194,8 @@ type Event struct {
 	FirstStart bool `json:"first_start,omitempty"`
 	// Abandoned means that coup did not wait for the action to succeed, because it was about to discard the cluster.
 	Abandoned bool `json:"abandoned,omitempty"`
+	// Opaque means that the fault consisted of several actions, of which only the sum is known.
+	Opaque bool `json:"opaque,omitempty"`
 	// Effect is what the fault declared. Use EffectOf, which also works before the event is stored.
 	Effect Effect `json:"effect,omitzero"`
 	Outcome

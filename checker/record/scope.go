@@ -37,7 +37,7 @@ type Scope struct {
 	// Porcupine decided, alone or as a cross-check of coup's own algorithm.
 	Keys          int `json:"keys"`
 	PorcupineKeys int `json:"porcupine_keys"`
-	// PorcupineOps counts the operations on the registers that Porcupine decided. It is 0 if unknown.
+	// PorcupineOps counts the operations on the registers that Porcupine decided.
 	PorcupineOps int `json:"porcupine_operations,omitempty"`
 	// LinearizableOps counts the operations on those registers that were found linearizable.
 	LinearizableOps int `json:"linearizable_operations,omitempty"`
@@ -48,6 +48,8 @@ type Scope struct {
 	MembershipChanges int `json:"membership_changes,omitempty"`
 	// Disruptions is nil if they were not counted, as for a history without a run.
 	Disruptions *Disruptions `json:"disruptions,omitempty"`
+	// Undercounted means that PorcupineOps and Disruptions miss some of what happened.
+	Undercounted bool `json:"undercounted,omitempty"`
 	// Consistency is set if registers or sets were checked against less than linearizability.
 	Consistency *Consistency `json:"consistency,omitempty"`
 	// SkippedChecks lists the checkers that had nothing to compare.
@@ -152,6 +154,7 @@ func (s *Scope) Merge(other *Scope) *Scope {
 		PorcupineKeys:     s.PorcupineKeys + other.PorcupineKeys,
 		PorcupineOps:      s.PorcupineOps + other.PorcupineOps,
 		Disruptions:       mergeDisruptions(s.Disruptions, other.Disruptions),
+		Undercounted:      s.Undercounted || other.Undercounted,
 		LinearizableOps:   s.LinearizableOps + other.LinearizableOps,
 		SuspectKeys:       s.SuspectKeys + other.SuspectKeys,
 		Leaders:           s.Leaders + other.Leaders,

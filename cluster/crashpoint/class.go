@@ -62,12 +62,13 @@ func wider(point string) (classes []string) {
 	return classes
 }
 
-// classOf returns the narrowest of the classes that contains a point, or the point itself if none does.
+// classOf returns the narrowest of the classes that contains a point, or the point itself if none does. Like a
+// pattern, a class in lower case contains points in any case.
 func classOf[V any](point string, classes map[string]V) string {
 	level := []string{point}
 	for depth := 0; depth <= maxStems && len(classes) > 0; depth++ {
 		for _, name := range level {
-			for _, name := range []string{name, strings.ToLower(name)} { // version 1 has file names in lower case
+			for _, name := range []string{name, strings.ToLower(name)} {
 				if _, found := classes[name]; found {
 					return name
 				}

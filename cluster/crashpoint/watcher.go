@@ -246,8 +246,7 @@ func (w *Watcher) armed(point, text string) Mode {
 	if w.hit != nil || w.passing != nil {
 		return ""
 	}
-	// A stored point may have its file name in lower case.
-	if mode := cmp.Or(w.plan.Points[point], w.plan.Points[strings.ToLower(point)]); mode != "" {
+	if mode := w.plan.Points[point]; mode != "" {
 		return mode
 	}
 	if !w.known[point] { // or it is a class of its own

@@ -13,8 +13,6 @@ import (
 // reasons and failures count is for the test to decide. The zero value is an empty total.
 type Total struct {
 	sum checker.Report
-	// uncounted means that the scope of a part does not count its disruptions.
-	uncounted bool
 }
 
 // Add adds the operation counts and the scope of a part.
@@ -22,7 +20,6 @@ func (t *Total) Add(part checker.Report) {
 	t.sum.Stats.Invoked += part.Stats.Invoked
 	t.sum.Stats.OK += part.Stats.OK
 	t.sum.Scope = t.sum.Scope.Merge(part.Scope)
-	t.uncounted = t.uncounted || part.Scope != nil && part.Scope.Disruptions == nil
 }
 
 // AddFault adds the counts of one fault type.
@@ -72,11 +69,6 @@ func (t *Total) AddDetails(name string, part checker.Report) {
 // Report returns the merged report, which has neither a verdict nor reasons.
 func (t *Total) Report() checker.Report {
 	r := t.sum
-	if t.uncounted { // the counts of the other parts must not pose as totals
-		scope := *r.Scope
-		scope.Disruptions, scope.PorcupineOps = nil, 0
-		r.Scope = &scope
-	}
 	r.Faults, r.Checkers = append([]checker.FaultCount{}, r.Faults...), slices.Clone(r.Checkers)
 	return r
 }

@@ -9,14 +9,15 @@ import (
 	"coup/checker/record"
 )
 
-// Catches a soak of an earlier release whose longest failover comes only from the few windows that were rechecked.
-func TestATotalHasNoCountsThatCoverOnlySomeParts(t *testing.T) {
+// Catches counts that cover only some windows of a soak, and pose as its totals.
+func TestATotalSaysThatAPartIsUndercounted(t *testing.T) {
 	var total Total
 	counted := checker.Report{Scope: &record.Scope{PorcupineOps: 5, Disruptions: &record.Disruptions{LeaderExits: 2}}}
 	total.Add(counted)
 	total.Add(counted)
 	require.Equal(t, 4, total.Report().Scope.Disruptions.LeaderExits)
-	total.Add(checker.Report{Scope: new(record.Scope)})
-	require.Nil(t, total.Report().Scope.Disruptions)
-	require.Zero(t, total.Report().Scope.PorcupineOps)
+	require.False(t, total.Report().Scope.Undercounted)
+	total.Add(checker.Report{Scope: &record.Scope{Undercounted: true}})
+	total.Add(counted)
+	require.True(t, total.Report().Scope.Undercounted)
 }

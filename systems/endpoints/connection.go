@@ -92,7 +92,7 @@ func (c *client) Do(ctx context.Context, op workload.Op) history.Event {
 		done.SQL = c.system.secrets.Text(done.SQL)
 	}
 	if done.Findings != "" {
-		done.Findings = sqlspec.DecodeFindings(done.Findings, "").Encode(c.system.secrets.Text)
+		done.Findings = sqlspec.DecodeFindings(done.Findings).Encode(c.system.secrets.Text)
 	}
 	if done.Node != "" && c.system.target(done.Node) == nil {
 		done.Node = c.identify(done.Node)

@@ -34,24 +34,19 @@ func (f Finding) String() string {
 // Findings are the findings of one operation.
 type Findings []Finding
 
-// The marks in the text of an error.
-const damageMark, nextFinding = "[damage] ", "\nAlso: "
-
-func kindMark(kind string) string { return "[" + kind + "] " }
-
 // Error describes all findings.
 func (all Findings) Error() string {
 	texts := make([]string, len(all))
 	for i, f := range all {
 		if f.Damage {
-			texts[i] = damageMark
+			texts[i] = "[damage] "
 		}
 		if f.Kind != "" {
-			texts[i] += kindMark(f.Kind)
+			texts[i] += "[" + f.Kind + "] "
 		}
 		texts[i] += f.String()
 	}
-	return strings.Join(texts, nextFinding)
+	return strings.Join(texts, "\nAlso: ")
 }
 
 // Encode returns the value of history.Event.Findings. redact removes the secrets from a text.
@@ -65,22 +60,10 @@ func (all Findings) Encode(redact func(string) string) string {
 	return string(data)
 }
 
-// DecodeFindings is the inverse of [Findings.Encode]. If encoded holds no findings, it takes them from the
-// text of their error.
-func DecodeFindings(encoded, text string) (all Findings) {
-	if json.Unmarshal([]byte(encoded), &all) == nil && len(all) > 0 {
-		return all
-	}
-	all = nil
-	for text := range strings.SplitSeq(text, nextFinding) {
-		var f Finding
-		f.Detail, f.Damage = strings.CutPrefix(text, damageMark)
-		for _, kind := range Kinds() {
-			if rest, has := strings.CutPrefix(f.Detail, kindMark(kind)); has {
-				f.Kind, f.Detail = kind, rest
-			}
-		}
-		all = append(all, f)
+// DecodeFindings is the inverse of [Findings.Encode]. It returns nil if encoded holds no findings.
+func DecodeFindings(encoded string) (all Findings) {
+	if json.Unmarshal([]byte(encoded), &all) != nil {
+		return nil
 	}
 	return all
 }

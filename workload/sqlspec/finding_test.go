@@ -20,11 +20,10 @@ func TestCodesKeepTheirSignatures(t *testing.T) {
 	}
 }
 
-func TestFindingsAreDecodedWithAndWithoutCodes(t *testing.T) {
+func TestFindingsAreEncoded(t *testing.T) {
 	all := Findings{{Code: AuditFailed, Subject: `a "secret"`, Damage: true}, {Code: MissedRow, Kind: Merge,
 		Detail: "secret"}}
-	require.Equal(t, all, DecodeFindings(all.Encode(strings.Clone), "reworded"))
+	require.Equal(t, all, DecodeFindings(all.Encode(strings.Clone)))
 	require.NotContains(t, all.Encode(strings.NewReplacer("secret", "*").Replace), "secret")
-	require.Equal(t, Findings{{Damage: true, Detail: all[0].String()}, {Kind: Merge, Detail: all[1].String()}},
-		DecodeFindings("", all.Error()))
+	require.Nil(t, DecodeFindings(""))
 }

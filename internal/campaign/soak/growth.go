@@ -10,11 +10,12 @@ import (
 	"coup/checker"
 	"coup/checker/growth"
 	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/history"
 	"coup/internal/judge/actions"
-	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
+	"coup/nemesis"
 	"coup/systems"
 	"coup/workload"
 )
@@ -26,7 +27,7 @@ func (m *meter) addWindow(run runner.SessionRun, e record.Evidence, o runner.Opt
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, i := range run.Report.Impact {
-		if answers.EndsLeader(i.Fault) && i.Recovery > 0 {
+		if endsLeader(i.Fault) && i.Recovery > 0 {
 			m.monitor.Add(growth.Failover, since+i.At, i.Recovery.Seconds())
 		}
 	}
@@ -41,6 +42,12 @@ func (m *meter) addWindow(run runner.SessionRun, e record.Evidence, o runner.Opt
 	}
 	m.monitor.Workload(liveData(e.Ops, o.ValueSize, run.Info.Scope.MaxValueSize, m.versions), e.Timeline.End)
 	return m.monitor.Log(), m.latest
+}
+
+// endsLeader reports whether the fault of a stats.Impact ends the leader's process. Its recovery is then a failover.
+func endsLeader(name string) bool {
+	fault, _ := nemesis.Find(name)
+	return name == stats.LeaderExit || fault.Kills() && fault.Role.Is == nemesis.RoleLeader
 }
 
 // startTime returns how long a node took to respond after its process began. ok is false if the run has not seen that.

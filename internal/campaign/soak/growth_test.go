@@ -14,6 +14,7 @@ import (
 	"coup/checker"
 	"coup/checker/growth"
 	"coup/checker/record"
+	"coup/checker/stats"
 	"coup/cluster"
 	"coup/cluster/footprint"
 	"coup/history"
@@ -146,4 +147,11 @@ func TestOnlyAProblemKeepsTheData(t *testing.T) {
 	require.NoError(t, k.removeData())
 	require.NoDirExists(t, data)
 	require.DirExists(t, filepath.Dir(data))
+}
+
+func TestEndsLeader(t *testing.T) {
+	for fault, want := range map[string]bool{stats.LeaderExit: true, "kill-leader": true, "kill-all": false,
+		"isolate-leader": false, "unknown": false} {
+		require.Equal(t, want, endsLeader(fault), fault)
+	}
 }

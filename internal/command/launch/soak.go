@@ -111,7 +111,7 @@ func (r *Run) Resumable(dir string) error {
 		return fmt.Errorf("start, environment, files or image has changed in %s, so it would test another system", o.System)
 	}
 	now, before := r.rulesOf(o.System, o.Faults), recorded.Origin.Rules
-	if now != "" && before != "" && now != before && r.rulesOf(o.System, nil) != before { // a digest may omit upgrades
+	if now != "" && before != "" && now != before {
 		return fmt.Errorf("broken, expected_errors, witnesses, quorum_loss_exit, optional_logs, a guarantee or a "+
 			"limit has changed in %s, or in the file of an upgrade: restore it, or start a new soak",
 			o.System)

@@ -37,7 +37,7 @@ func Injections(events []nemesis.Event) (all []Injection) {
 			continue
 		}
 		sum := sumOf(whole)
-		if round.Requested != "" && len(round.Actions) == 0 { // only the sum is known
+		if whole.Heal.Opaque {
 			all = append(all, sum)
 		}
 		for _, part := range whole.Heal.Actions() {

@@ -73,13 +73,14 @@ func TestOnlyAPassHasSurvived(t *testing.T) {
 	require.Equal(t, "only known failures were found in what was tested", Of("", r).Headline)
 }
 
-// Catches a count of 0 for what an earlier release has not counted.
-func TestAVerdictOfAnEarlierReleaseClaimsNoCounts(t *testing.T) {
-	a := Of("", checker.Report{Verdict: record.Pass, Scope: &record.Scope{Injected: []string{"split"}},
-		Recovery: []stats.Recovery{{Fault: stats.LeaderExit, Count: 3, Median: time.Second, Longest: 2 * time.Second},
-			{Fault: "kill-all", Count: 1, Median: time.Minute}}})
-	require.Equal(t, "at least 3 planned leader exits; split", textOf(a, survived))
-	require.Equal(t, "median 1.0s, longest 2.0s after leader-exit", textOf(a, Failover))
+// Catches a count of 0 for what was not counted.
+func TestAnUndercountedScopeClaimsNoTotals(t *testing.T) {
+	r := checker.Report{Verdict: record.Pass, Scope: &record.Scope{Injected: []string{"split"}, Undercounted: true,
+		Disruptions: &record.Disruptions{LeaderExits: 3}}}
+	require.Equal(t, "at least 3 planned leader exits; split", textOf(Of("", r), survived))
+	require.Empty(t, textOf(Of("", r), Failover))
+	r.Scope.Disruptions.AddFailover(time.Second)
+	require.Equal(t, "1.0s (1 measured)", textOf(Of("", r), Failover))
 }
 
 func TestAFailureLeadsWithWhatIsNeededToWorkOnIt(t *testing.T) {
@@ -145,13 +146,6 @@ func TestAPassNamesTheSnapshotsThatItNeverSaw(t *testing.T) {
 	require.Equal(t, "no node logged that it installed a snapshot", gaps())
 	s = s.Merge(&record.Scope{SnapshotInstalled: true})
 	require.NotContains(t, gaps(), "snapshot")
-}
-
-func TestEndsLeader(t *testing.T) {
-	for fault, want := range map[string]bool{stats.LeaderExit: true, "kill-leader": true, "kill-all": false,
-		"isolate-leader": false, "unknown": false} {
-		require.Equal(t, want, EndsLeader(fault), fault)
-	}
 }
 
 // Catches a longest failover that hides the longer outage after a leader failed together with other nodes.

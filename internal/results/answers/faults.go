@@ -1,16 +1,15 @@
 package answers
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
 
 	"coup/checker"
 	"coup/checker/record"
-	"coup/checker/stats"
 	"coup/internal/format"
 	"coup/internal/judge"
-	"coup/nemesis"
 )
 
 // mostNames is the length up to which a list of faults has their names.
@@ -22,11 +21,11 @@ func faults(r checker.Report) string {
 	var events, parts []string
 	if d.LeaderExits > 0 {
 		events = append(events, format.Of(d.LeaderExits, "planned leader exit"))
-		if s.Disruptions == nil {
+		if s.Undercounted {
 			events[0] = "at least " + events[0]
 		}
 	}
-	if s.Disruptions != nil && len(s.Injected)+s.MembershipChanges+d.Kills+d.Partitions > 0 {
+	if s.Disruptions != nil && !s.Undercounted && len(s.Injected)+s.MembershipChanges+d.Kills+d.Partitions > 0 {
 		kills := format.Of(d.LeaderKills, "leader kill")
 		if d.LeaderKills == 0 && d.Kills > 0 {
 			kills = format.Of(d.Kills, "kill") + " (none seen to hit a leader)"
@@ -66,27 +65,18 @@ func injected(s *record.Scope) string {
 	return "no faults were injected"
 }
 
-// disruptions returns a verdict's disruptions. If it has no count, only the exits with a timed recovery are known.
+// disruptions returns a verdict's disruptions, which are all 0 for a history without a run.
 func disruptions(r checker.Report) *record.Disruptions {
-	if r.Scope.Disruptions != nil {
-		return r.Scope.Disruptions
-	}
-	d := new(record.Disruptions)
-	for _, took := range r.Recovery {
-		if took.Fault == stats.LeaderExit {
-			d.LeaderExits = took.Count
-		}
-	}
-	return d
+	return cmp.Or(r.Scope.Disruptions, new(record.Disruptions))
 }
 
 // failover says how long clients waited for a new leader. It adds a longer outage, since a leader that fails together
 // with other faults is not timed.
 func failover(r checker.Report) string {
-	if r.Scope.Disruptions == nil {
-		return failoverByFault(r.Recovery)
+	count, median, longest := disruptions(r).FailoverTimes()
+	if count == 0 && (r.Scope.Disruptions == nil || r.Scope.Undercounted) {
+		return ""
 	}
-	count, median, longest := r.Scope.Disruptions.FailoverTimes()
 	text := "none was measured"
 	if count == 1 {
 		text = format.Latency(longest) + " (1 measured)"
@@ -99,23 +89,4 @@ func failover(r checker.Report) string {
 		text += "; longest outage of any kind " + format.Latency(outage)
 	}
 	return text
-}
-
-// failoverByFault has a median for each fault type, because medians cannot be merged.
-func failoverByFault(recovery []stats.Recovery) string {
-	var parts []string
-	for _, took := range recovery {
-		if EndsLeader(took.Fault) && took.Median > 0 {
-			parts = append(parts, fmt.Sprintf("median %s, longest %s after %s", format.Latency(took.Median),
-				format.Latency(took.Longest), took.Fault))
-		}
-	}
-	return strings.Join(parts, "; ")
-}
-
-// EndsLeader reports whether the fault of a stats.Impact ends the leader's process.
-// Its recovery is then a failover.
-func EndsLeader(name string) bool {
-	fault, _ := nemesis.Find(name)
-	return name == stats.LeaderExit || fault.Kills() && fault.Role.Is == nemesis.RoleLeader
 }

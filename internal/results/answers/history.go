@@ -110,7 +110,7 @@ func (t Test) suspectKeys(s *record.Scope) string {
 
 func porcupineShare(s *record.Scope) string {
 	keys := format.Of(s.PorcupineKeys, "key")
-	if s.PorcupineOps == 0 {
+	if s.PorcupineOps == 0 || s.Undercounted {
 		return "Porcupine checked " + keys
 	}
 	return fmt.Sprintf("Porcupine checked %s on %s", format.Of(s.PorcupineOps, "operation"), keys)

@@ -22,7 +22,6 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
-	"coup/checker/stats"
 	"coup/history"
 	"coup/internal/judge"
 	"coup/internal/plaintext"
@@ -216,7 +215,7 @@ func At(dir string) Run {
 	}
 	r.setFailures(checked.DistinctFailures)
 	r.Gap = checked.Stats.Gap.Length()
-	if all := recovery(checked.Report); len(all) > 0 {
+	if all := checked.Recovery; len(all) > 0 {
 		r.Recovery, r.P99 = all[0].Median, all[0].P99
 	}
 	switch {
@@ -301,15 +300,6 @@ func Find(results, name string) (Run, error) {
 	}
 	return Run{}, fmt.Errorf("%q matches %d runs, such as %s and %s: give more of the name", name, len(found),
 		found[0].Name, found[1].Name)
-}
-
-// recovery returns the recovery times by fault type. If the report lacks them, it computes them from the individual
-// faults.
-func recovery(r checker.Report) []stats.Recovery {
-	if r.Recovery == nil {
-		return stats.Recoveries(r.Impact)
-	}
-	return r.Recovery
 }
 
 // median returns the lower median, or the zero value for an empty list.

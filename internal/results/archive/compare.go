@@ -141,13 +141,13 @@ func measure(r Run, addFigure func(Figure, float64)) error {
 	if err != nil {
 		return err
 	}
-	if v.Impact == nil && v.Recovery == nil && slices.ContainsFunc(v.Faults,
+	if v.Recovery == nil && slices.ContainsFunc(v.Faults,
 		func(f checker.FaultCount) bool { return f.Installed > 0 }) {
 		_, evidence, err := judge.Load(r.Dir)
 		if err != nil {
 			return err
 		}
-		v.Impact = stats.Impacts(evidence)
+		v.Recovery = stats.Recoveries(stats.Impacts(evidence))
 	}
 	timed := func(name string, d time.Duration) {
 		if d > 0 {
@@ -163,7 +163,7 @@ func measure(r Run, addFigure func(Figure, float64)) error {
 	}
 	timed("gap", v.Stats.Gap.Length())
 	installed := 0
-	for i, kind := range recovery(v) {
+	for i, kind := range v.Recovery {
 		if i == 0 {
 			installed = kind.Count
 			timed("recovery", kind.Median)

@@ -5,6 +5,7 @@
 //
 //	file                    field                   version
 //	run.json, series.json   schema, record_version  1, 3
+//	history.jsonl           that of run.json        3
 //	faults.jsonl            that of run.json        3
 //	incidents.jsonl         that of run.json        3
 //	nodes/status.jsonl      that of run.json        3

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// respell converts the fault names, command lines, settings and options anywhere in a campaign's document.
+// respell converts the fault names, command lines, settings, options and scopes anywhere in a campaign's document.
 // It knows them by their keys. system is the system under test, unless a part of the document names its own.
 func respell(value any, system string) {
 	switch value := value.(type) {
@@ -19,6 +19,7 @@ func respell(value any, system string) {
 		for key, field := range value {
 			value[key] = respellField(key, field, system)
 		}
+		addDisruptionsTo(value)
 	}
 }
 

@@ -184,6 +184,7 @@ func (r Run) convertVerdict(f *runFile) {
 		"recipe"} {
 		r.renameFaultsIn(f, key)
 	}
+	completeCounts(f)
 	convertField(f, "reasons", func(reasons *[]record.Reason) { r.addAnomalies(*reasons) })
 	convertField(f, "distinct_failures", func(failures *[]checker.Failure) {
 		for i := range *failures {

@@ -23,6 +23,9 @@ func (r Run) Faults(events []nemesis.Event) {
 		e.Fault = r.faultName(e.Fault)
 		e.FirstStart = e.FirstStart || e.ID < 0
 		readSentences(&e.Outcome)
+		if round := e.Combination; round != nil && e.Phase == nemesis.Heal {
+			e.Opaque = round.Requested != "" && len(round.Actions) == 0 // the first rounds recorded no actions
+		}
 		if e.Phase == nemesis.Install {
 			e.Effect = nemesis.EffectOf(*e)
 			e.Load = loadOf(nemesis.Planned{Fault: e.Fault, Brief: e.Brief, Follows: e.Follows, Load: e.Load})

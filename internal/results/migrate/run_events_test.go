@@ -55,3 +55,14 @@ func TestFaultEventsGetTheFactsThatTheyLack(t *testing.T) {
 		}
 	}
 }
+
+func TestARoundWithoutActionsIsOpaque(t *testing.T) {
+	heal := func(actions ...nemesis.RoundAction) nemesis.Event {
+		return nemesis.Event{Phase: nemesis.Heal,
+			Outcome: nemesis.Outcome{Combination: &nemesis.Combination{Requested: "lagging", Actions: actions}}}
+	}
+	events := []nemesis.Event{heal(), heal(nemesis.RoundAction{})}
+	OpenRun(t.TempDir(), 2).Faults(events)
+	require.True(t, events[0].Opaque)
+	require.False(t, events[1].Opaque)
+}

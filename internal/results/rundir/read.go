@@ -53,6 +53,7 @@ func read(dir string, info Info) Record {
 		r.Corruption = append(r.Corruption, fmt.Errorf("the faults have times, but the events in %s do not", FileHistory))
 	}
 	stored := migrate.OpenRun(dir, info.RecordVersion)
+	stored.Operations(r.Ops)
 	r.Faults = readPart[nemesis.Event](&r, FileFaults)
 	stored.Faults(r.Faults)
 	r.Observations = migrate.Observations(readPart[migrate.Observation](&r, FileObservations))

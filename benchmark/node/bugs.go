@@ -84,7 +84,7 @@ type Description struct {
 
 const github = "https://github.com/"
 
-// Bugs lists every bug except those in [RoleBugs], [Tuning] and [HeldOut].
+// Bugs lists every bug except those in [RoleBugs], [Tuning], [HeldOut], [Sealed] and [SealedRoles].
 var Bugs = []Description{
 	{SyncOnTimer, "persistence", "The WAL is synced every 50 ms instead of before each acknowledgment.",
 		github + "etcd-io/etcd/pull/12751"},
@@ -208,7 +208,7 @@ func ParseBug(name string) (Bug, error) {
 	}
 	for one := range strings.SplitSeq(name, "+") {
 		if !slices.ContainsFunc(slices.Concat(Bugs, RoleBugs), func(d Description) bool { return string(d.Bug) == one }) &&
-			!Bug(one).IsCompound() {
+			!Bug(one).IsCompound() && !Bug(one).IsSealed() {
 			return "", fmt.Errorf("unknown bug %q: docs/design/benchmark.md lists the bugs", one)
 		}
 	}

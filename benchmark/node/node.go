@@ -73,6 +73,7 @@ type node struct {
 	catchUp     catchUp
 	tuning      tuningState
 	watch       watchState
+	sealed      sealedState
 }
 
 // Start returns the function that starts a node with a bug, or with none if bug is empty. A correct node reports
@@ -200,6 +201,7 @@ func (n *node) tick() {
 	n.ticks++
 	n.restoring = false
 	n.raft.Tick()
+	n.sealedTick()
 	n.check(n.storage.sync())
 	n.retryWrites(false)
 	n.retryReads(false)
@@ -235,7 +237,7 @@ func (n *node) step(m *raftpb.Message) {
 	n.mishandleOldTerm(m)
 	n.applyOldSnapshot(m)
 	n.rerunAppend(m)
-	if n.mishandleResponse(m) || n.ignoredInRole(m) {
+	if n.mishandleResponse(m) || n.ignoredInRole(m) || n.sealedReceive(m) {
 		return
 	}
 	_ = n.raft.Step(m) // Raft tolerates lost messages
@@ -253,9 +255,10 @@ func (n *node) handle(ready raft.Ready) {
 	}
 	n.noteIndexes(ready.Entries)
 	for _, e := range ready.CommittedEntries {
-		n.apply(e)
+		n.apply(n.sealedApply(e))
 	}
 	n.raft.Advance(ready)
+	n.sealedHandled(ready, status)
 	n.leaveJoint(len(ready.CommittedEntries) > 0)
 	for _, m := range ready.Messages {
 		n.send(m)
@@ -310,9 +313,9 @@ func (n *node) apply(e *raftpb.Entry) {
 // snapshot saves the state and compacts the log.
 func (n *node) snapshot() {
 	n.state.expire(n.applied)
-	snapshot, err := n.storage.CreateSnapshot(n.applied, n.members, encode(n.state))
+	snapshot, err := n.storage.CreateSnapshot(n.applied, n.sealedMembers(), encode(n.state))
 	n.check(err)
-	n.check(n.storage.checkpoint(snapshot))
+	n.check(n.storage.checkpoint(n.sealedCheckpoint(snapshot)))
 	if first, _ := n.storage.FirstIndex(); n.applied >= first+trailing {
 		n.check(n.storage.Compact(n.applied - trailing))
 	}

@@ -171,6 +171,9 @@ func (s *storage) replay(wal []byte, snapshot *raftpb.SnapshotMetadata) (torn bo
 	default:
 		entries = entries[covered:]
 	}
+	if err := s.sealedReplay(hard, snapshot); err != nil {
+		return false, err
+	}
 	if hard.GetTerm() < snapshot.GetTerm() {
 		hard.Term, hard.Vote = new(snapshot.GetTerm()), nil
 	}

@@ -32,6 +32,9 @@ func idOf(address string) uint64 {
 
 // send queues a message for a peer, or drops it if the queue is full. Only the event loop calls it.
 func (n *node) send(m *raftpb.Message) {
+	if n.sealedSend(m) {
+		return
+	}
 	n.omitCatchUp(m)
 	n.watchSent(m)
 	to := m.GetTo()

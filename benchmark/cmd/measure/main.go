@@ -45,9 +45,9 @@ func main() {
 	flag.StringVar(&o.keep, "keep", "", "`directory` that keeps the runs (default: remove them); -triage reuses the "+
 		"runs and results in it")
 	first, seeds := flag.Int("first", 1, "the first seed"), flag.Int("seeds", 3, "runs per bug")
-	names := flag.String("bugs", "", "comma-separated bugs, with none for the correct node, and "+tuning+" and "+
-		heldOut+" for the sets of compound bugs (default: all other bugs, and none)")
-	flag.BoolVar(&o.reveal, "reveal", false, "name the held-out bugs; not for those who tune the search")
+	names := flag.String("bugs", "", "comma-separated bugs, with none for the correct node, and "+
+		strings.Join(setNames, ", ")+" for those sets (default: all other bugs, and none)")
+	flag.BoolVar(&o.reveal, "reveal", false, "name the held-out and sealed bugs; not for those who tune the search")
 	required := flag.Float64("require", 0, "fail unless this `fraction` of the runs with a bug find it")
 	flag.Parse()
 	bugs, err := parseBugs(*names)
@@ -55,11 +55,12 @@ func main() {
 		err = errors.New("-seeds, -first and -jobs must be at least 1, -workers at least 0, and there are no positional " +
 			"arguments")
 	}
-	if err == nil && o.recipes && slices.ContainsFunc(bugs, node.Bug.IsCompound) {
-		err = errors.New("the compound bugs have no recipes: `go test ./node` shows that they are real")
+	if err == nil && o.recipes && (slices.ContainsFunc(bugs, node.Bug.IsCompound) ||
+		slices.ContainsFunc(bugs, node.Bug.IsSealed)) {
+		err = errors.New("the compound and sealed bugs have no recipes: `go test ./node` shows that they are real")
 	}
 	if err == nil && (o.triage || o.keep != "") && slices.ContainsFunc(bugs, o.hides) {
-		err = errors.New("-triage and -keep give the held-out bugs away, so they need -reveal")
+		err = errors.New("-triage and -keep give the held-out and sealed bugs away, so they need -reveal")
 	}
 	if err == nil && o.search > 0 && (!current.simulated || baseline.program != "") {
 		err = errors.New("-search needs -simulate, and cannot be combined with -baseline")
@@ -122,12 +123,12 @@ func (c *contender) try(ctx context.Context, bug node.Bug, seed int, o options) 
 	r, err := run(ctx, bug, seed, o)
 	switch hidden := o.hides(bug); {
 	case err != nil && hidden:
-		return cmp.Or(ctx.Err(), fmt.Errorf("%s, seed %d: a run of a held-out bug has no result; -reveal shows why",
+		return cmp.Or(ctx.Err(), fmt.Errorf("%s, seed %d: a run of a hidden bug has no result; -reveal shows why",
 			c.name, seed))
 	case err != nil:
 		return fmt.Errorf("%s, bug %s, seed %d: %w", c.name, title(bug), seed, err)
 	case hidden:
-		log.Printf("%-8s %-28s seed %d: done", c.name, heldOut, seed)
+		log.Printf("%-8s %-28s seed %d: done", c.name, "(hidden)", seed)
 	default:
 		log.Printf("%-8s %-28s seed %d: %s at %.0f s: %.160s", c.name, title(bug), r.seed, r.verdict, r.took.Seconds(),
 			r.reason)
@@ -138,26 +139,41 @@ func (c *contender) try(ctx context.Context, bug node.Bug, seed int, o options) 
 	return nil
 }
 
-// The names of the sets of compound bugs in -bugs.
+// The names of the sets of bugs in -bugs.
 const (
-	tuning  = "tuning"
-	heldOut = "held-out"
+	tuning      = "tuning"
+	heldOut     = "held-out"
+	sealed      = "sealed"
+	sealedRoles = "sealed-roles"
 )
 
-var sets = map[string][]node.CompoundBug{tuning: node.Tuning, heldOut: node.HeldOut}
+var (
+	setNames = []string{tuning, heldOut, sealed, sealedRoles}
+	sets     = map[string][]node.Bug{tuning: compound(node.Tuning), heldOut: compound(node.HeldOut),
+		sealed: described(node.Sealed), sealedRoles: described(node.SealedRoles)}
+)
+
+func compound(list []node.CompoundBug) (bugs []node.Bug) {
+	for _, c := range list {
+		bugs = append(bugs, c.Bug)
+	}
+	return bugs
+}
+
+func described(list []node.Description) (bugs []node.Bug) {
+	for _, d := range list {
+		bugs = append(bugs, d.Bug)
+	}
+	return bugs
+}
 
 func parseBugs(list string) (bugs []node.Bug, err error) {
 	if list == "" {
-		for _, d := range node.Bugs {
-			bugs = append(bugs, d.Bug)
-		}
-		return append(bugs, ""), nil
+		return append(described(node.Bugs), ""), nil
 	}
 	for name := range strings.SplitSeq(list, ",") {
 		if set, found := sets[name]; found {
-			for _, c := range set {
-				bugs = append(bugs, c.Bug)
-			}
+			bugs = append(bugs, set...)
 			continue
 		}
 		bug, err := node.ParseBug(name)

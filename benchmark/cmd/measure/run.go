@@ -41,7 +41,7 @@ type options struct {
 }
 
 // hides reports whether the output may show a bug only as a part of a total.
-func (o options) hides(bug node.Bug) bool { return !o.reveal && bug.IsHeldOut() }
+func (o options) hides(bug node.Bug) bool { return !o.reveal && (bug.IsHeldOut() || bug.IsSealed()) }
 
 type result struct {
 	bug             node.Bug

@@ -38,10 +38,8 @@ func table(contenders []*contender, bugs []node.Bug, o options) string {
 			})
 		}
 	}
-	for _, name := range []string{tuning, heldOut} {
-		inSet := func(bug node.Bug) bool {
-			return slices.ContainsFunc(sets[name], func(c node.CompoundBug) bool { return bug.Has(c.Bug) })
-		}
+	for _, name := range setNames {
+		inSet := func(bug node.Bug) bool { return slices.ContainsFunc(sets[name], bug.Has) }
 		if slices.ContainsFunc(bugs, inSet) {
 			row(name+" set", func(c *contender) string {
 				return detection(c.where(func(r result) bool { return inSet(r.bug) }))

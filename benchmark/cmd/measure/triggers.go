@@ -20,8 +20,8 @@ func triggerTable(contenders []*contender, o options) string {
 	out.row("---", func(*contender) string { return "--- | ---" })
 	for _, name := range []string{tuning, heldOut} {
 		for _, bug := range sets[name] {
-			if !o.hides(bug.Bug) {
-				out.row("`"+string(bug.Bug)+"`", func(c *contender) string { return c.triggered(bug) })
+			if !o.hides(bug) {
+				out.row("`"+string(bug)+"`", func(c *contender) string { return c.triggered(bug) })
 			}
 		}
 		out.row(name+" set", func(c *contender) string { return c.triggered(sets[name]...) })
@@ -30,7 +30,7 @@ func triggerTable(contenders []*contender, o options) string {
 }
 
 // triggered returns two cells: how many pairs of a bug and a run had a trigger, and the mean number of triggers.
-func (c *contender) triggered(bugs ...node.CompoundBug) string {
+func (c *contender) triggered(bugs ...node.Bug) string {
 	runs := c.where(func(r result) bool { return r.triggers != nil })
 	if len(runs) == 0 {
 		return "not measured |"
@@ -38,7 +38,7 @@ func (c *contender) triggered(bugs ...node.CompoundBug) string {
 	var hit, total int
 	for _, r := range runs {
 		for _, bug := range bugs {
-			count := r.triggers[string(bug.Bug)]
+			count := r.triggers[string(bug)]
 			hit, total = hit+min(count, 1), total+count
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gofrs/flock"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
@@ -162,12 +163,9 @@ func (a *attached) awaitSubnets(ctx context.Context, subnets []string) (release 
 	if len(subnets) == 0 {
 		return func() {}, nil
 	}
-	lock, err := os.OpenFile(subnetLock, os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return nil, err
-	}
+	lock := flock.New(subnetLock)
 	for err == nil {
-		if !process.IsContended(process.Lock(lock)) {
+		if locked, unsupported := lock.TryLock(); locked || unsupported != nil { // the check works without the lock
 			var run string
 			if run, err = a.subnetHolder(ctx, subnets); err != nil {
 				break

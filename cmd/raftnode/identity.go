@@ -32,7 +32,7 @@ func claim(disk vfs.FS, dir string, id raft.NodeID) error {
 	case err != nil:
 		return fmt.Errorf("read the owner of %s: %w", dir, err)
 	case len(owner) == 0:
-		return sign(disk, dir, name, id) // an older version crashed before writing the ID
+		return sign(disk, dir, name, id) // an empty file names no owner
 	case string(owner) != string(id):
 		return fmt.Errorf("%s is the data directory of %s, but --id is %s", dir, owner, id)
 	}

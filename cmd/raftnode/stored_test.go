@@ -69,18 +69,18 @@ func TestDataOfTheSecondLevel(t *testing.T) {
 	require.Contains(t, ask("GET", "/kv/lock", ""), `"key_not_found"`)
 }
 
-// Catches a release that loses data stored at feature level 3. Commit b038794 wrote the data, and was killed with a
+// Catches a release that loses data stored at feature level 3. Commit b89ad86 wrote the data, and was killed with a
 // TouchAll entry and a write in its log after the last snapshot.
 func TestDataOfTheThirdLevel(t *testing.T) {
 	t.Parallel()
-	request := startStored(t, "b038794-store.tar.gz", "127.77.0.3")
+	request := startStored(t, "b89ad86-store.tar.gz", "127.77.0.3")
 	for path, want := range map[string]string{
-		"/kv/k20": `"value":"v20","revision":22`, "/kv/last": `"value":"after the snapshot","revision":31`,
+		"/kv/k20": `"value":"v20","revision":22`, "/kv/last": `"value":"after the snapshot","revision":27`,
 		"/kv/k7": `"key_not_found"`, "/lists/masters": `"value":"me"`,
 	} {
 		require.Contains(t, request("GET", path, ""), want, path)
 	}
-	require.Contains(t, request("PUT", "/sessions", `{"sessions":[28]}`), `"ended":[]`)
+	require.Contains(t, request("PUT", "/sessions", `{"sessions":[24]}`), `"ended":[]`)
 }
 
 // Catches a release that forgets which voter retires once a learner is promoted. The learner never started.

@@ -91,6 +91,14 @@ func (f *runFlags) useLocalSystem(cmd *cobra.Command) (err error) {
 	return err
 }
 
+// testedSystem returns the system that the flags select once useLocalSystem has been applied.
+func (f *runFlags) testedSystem(cmd *cobra.Command) string {
+	if f.app.Own != nil || f.app.Endpoints.Given() || raftnodeFlag(cmd) != "" {
+		return f.Options.System
+	}
+	return cmp.Or(f.app.implicitSystem(cmd), f.Options.System)
+}
+
 // chooseSystem sets the system of a sweep, and the environment that is the default for it.
 func (f *sweepFlags) chooseSystem(cmd *cobra.Command) (err error) {
 	flag, chosen := raftnodeFlag(cmd), cmd.Flags().Changed("env")

@@ -26,7 +26,7 @@ func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
 	case "":
 		return "", nil
 	case automatic:
-		return f.resumeLatest()
+		return f.resumeLatest(cmd)
 	}
 	if more := specOf(cmd).Lacking(spec.Renewable).Names(); len(more) > 0 {
 		return "", fmt.Errorf("a resumed soak keeps its original settings: omit --%s", strings.Join(more, ", --"))
@@ -56,8 +56,8 @@ func (f *soakFlags) findSoak(cmd *cobra.Command) (why string, err error) {
 }
 
 // resumeLatest selects the latest soak with the same command line. If it cannot be resumed, a new soak starts.
-func (f *soakFlags) resumeLatest() (why string, err error) {
-	dir, err := soak.Latest(f.Options.Results, os.Args[1:])
+func (f *soakFlags) resumeLatest(cmd *cobra.Command) (why string, err error) {
+	dir, err := soak.Latest(f.Options.Results, os.Args[1:], f.testedSystem(cmd))
 	if err != nil || dir == "" {
 		return "", err
 	}

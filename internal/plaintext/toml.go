@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"regexp"
 	"slices"
@@ -23,7 +24,9 @@ func DecodeTOML(text []byte, into any) error {
 	row, column := wrong.Position()
 	key := strings.Join(wrong.Key(), ".")
 	if _, unknown := errors.AsType[*toml.StrictMissingError](err); unknown {
-		return fmt.Errorf("line %d: there is no key %s%s", row, key, misplaced(reflect.TypeOf(into), wrong.Key()))
+		root := reflect.TypeOf(into)
+		return fmt.Errorf("line %d: there is no key %s%s", row, strings.Join(wholeKey(text, root, wrong.Key()), "."),
+			misplaced(root, wrong.Key()))
 	}
 	lines := strings.Split(string(text), "\n")
 	if at, cause := typographic(lines, row); cause != "" {
@@ -37,6 +40,49 @@ func DecodeTOML(text []byte, into any) error {
 		problem = key + ": " + problem
 	}
 	return fmt.Errorf("line %d: %s%s", row, problem, quotingAdvice(text, row))
+}
+
+// wholeKey returns the path of a key for which the type t has no field. The decoder omits inline tables from it.
+func wholeKey(text []byte, t reflect.Type, reported []string) []string {
+	var whole []string
+	visitTables(text, func(table map[string]any, path []string) {
+		at, known := follow(t, path)
+		for name := range table {
+			key := append(slices.Clip(path), name)
+			if _, found := follow(t, key); found || !known || at.Kind() == reflect.Interface {
+				continue
+			}
+			if slices.Equal(key, reported) || whole == nil && name == reported[len(reported)-1] {
+				whole = key
+			}
+		}
+	})
+	if whole == nil {
+		return reported
+	}
+	return whole
+}
+
+// visitTables calls visit for each table of a valid document, with its path.
+func visitTables(text []byte, visit func(table map[string]any, path []string)) {
+	var walk func(value any, path []string)
+	walk = func(value any, path []string) {
+		switch value := value.(type) {
+		case []any:
+			for _, element := range value {
+				walk(element, path)
+			}
+		case map[string]any:
+			visit(value, path)
+			for _, name := range slices.Sorted(maps.Keys(value)) {
+				walk(value[name], append(slices.Clip(path), name))
+			}
+		}
+	}
+	var document any
+	if toml.Unmarshal(text, &document) == nil {
+		walk(document, nil)
+	}
 }
 
 // beforeInlineValue matches a line up to a value in an inline table.
@@ -91,34 +137,19 @@ func HasKey(t reflect.Type, key string) bool {
 
 // RepeatedKeys returns a warning for each key that a valid document for the type t repeats in another letter case.
 func RepeatedKeys(text []byte, t reflect.Type) (repeated []string) {
-	var visit func(value any, path []string)
-	visit = func(value any, path []string) {
-		switch value := value.(type) {
-		case []any:
-			for _, element := range value {
-				visit(element, path)
-			}
-		case map[string]any:
-			table, _ := follow(t, path)
-			seen := map[string]bool{}
-			for name, element := range value {
-				if table.Kind() != reflect.Map { // whose keys are the user's own names
-					name = strings.ToLower(name)
-				}
-				key := append(slices.Clip(path), name)
-				if seen[name] {
-					repeated = append(repeated, strings.Join(key, ".")+
-						" appears more than once, in different letter case. A later value replaces an earlier one.")
-				}
-				seen[name] = true
-				visit(element, key)
-			}
+	visitTables(text, func(table map[string]any, path []string) {
+		if at, _ := follow(t, path); at.Kind() == reflect.Map { // whose keys are the user's own names
+			return
 		}
-	}
-	var document any
-	if toml.Unmarshal(text, &document) == nil {
-		visit(document, nil)
-	}
+		seen := map[string]bool{}
+		for name := range table {
+			if name = strings.ToLower(name); seen[name] {
+				repeated = append(repeated, strings.Join(append(slices.Clip(path), name), ".")+
+					" appears more than once, in different letter case. A later value replaces an earlier one.")
+			}
+			seen[name] = true
+		}
+	})
 	return repeated
 }
 

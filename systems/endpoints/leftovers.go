@@ -1,6 +1,7 @@
 package endpoints
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"strings"
 
 	"coup/cluster"
+	"coup/internal/atomicfile"
 	"coup/internal/namespace"
 	"coup/internal/plaintext"
 	"coup/internal/results/migrate"
@@ -45,13 +47,22 @@ func remember(namespace string, writers []string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(dir, namespace+".json"), text, 0o600)
+	return atomicfile.Copy(filepath.Join(dir, namespace+".json"), 0o600, bytes.NewReader(text))
 }
 
 func forget(namespace string) {
 	if dir, err := claimsDir(); err == nil {
 		_ = os.Remove(filepath.Join(dir, namespace+".json")) // a stale claim only causes a warning
 	}
+}
+
+func readClaim(path string) (c claim, err error) {
+	text, err := plaintext.ReadConfig(path)
+	if err != nil {
+		return c, err
+	}
+	err = json.Unmarshal(text, migrate.EndpointClaim.Into(&c))
+	return c, plaintext.RewordJSON(err)
 }
 
 // leftovers returns the namespaces that dead runs have claimed at one of the writers. force adds those of live runs.
@@ -65,11 +76,17 @@ func (s *System) leftovers(force bool) (names []string, err error) {
 		return nil, err
 	}
 	for _, f := range files {
-		var c claim
 		name := strings.TrimSuffix(f.Name(), ".json")
-		text, err := plaintext.ReadConfig(filepath.Join(dir, f.Name()))
-		if err != nil || json.Unmarshal(text, migrate.EndpointClaim.Into(&c)) != nil || !namespace.Valid(name) {
-			continue // it is being written or removed, or is left to the later release that wrote it
+		if !namespace.Valid(name) {
+			continue // a temporary file
+		}
+		path := filepath.Join(dir, f.Name())
+		c, err := readClaim(path)
+		if err != nil {
+			if !errors.Is(err, fs.ErrNotExist) { // its run has just ended
+				s.warnf("%s cannot be read (%v). If a killed run has left %s here, add --leftover %[3]s", path, err, name)
+			}
+			continue
 		}
 		owner, err := cluster.ParseOwner(c.Owner)
 		if (force || err == nil && !owner.Alive()) && slices.ContainsFunc(c.Writers, s.hasWriter) {

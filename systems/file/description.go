@@ -166,14 +166,22 @@ func ReadFor(path string, containers []string) (*System, error) {
 // ReadAttached is like [ReadFor], for containers or pods.
 func ReadAttached(path string, to cluster.Attachment) (*System, error) { return read(path, to) }
 
+// ReadConverted is like [ReadFor], but passes the text of each file through convert. containers may be empty.
+func ReadConverted(path string, containers []string, convert func([]byte) []byte) (*System, error) {
+	s := newSystem(cluster.Attachment{Containers: containers})
+	s.convert = convert
+	return s.load(path)
+}
+
 func newSystem(to cluster.Attachment) *System {
 	return &System{to: to, made: map[string]string{}, admins: &adminPrograms{idle: map[*program]*time.Timer{}},
 		transport:   &transport{},
 		description: description{Peer: "{id}={address}", Separator: ","}}
 }
 
-func read(path string, to cluster.Attachment) (*System, error) {
-	s := newSystem(to)
+func read(path string, to cluster.Attachment) (*System, error) { return newSystem(to).load(path) }
+
+func (s *System) load(path string) (*System, error) {
 	if err := s.decode(path); err != nil {
 		return nil, err
 	}
@@ -230,6 +238,9 @@ func (s *System) decode(path string) error {
 	text, err := plaintext.ReadConfig(path)
 	if err != nil {
 		return err
+	}
+	if s.convert != nil {
+		text = s.convert(text)
 	}
 	var own description
 	if err := plaintext.DecodeTOML(text, &own); err != nil {

@@ -28,15 +28,16 @@ type System struct {
 	dir          string      // the file's directory, against which programs are resolved
 	nodes        int         // required number of nodes; 0 for any
 	failover     time.Duration
-	stop         cluster.Stop      // parsed from description.Stop
-	ready        time.Duration     // parsed from description.Ready
-	built        string            // ID of the image built from Build
-	content      string            // digest of the input of Build or Compose
-	buildLog     *buildlog.Log     // nil until something is built
-	made         map[string]string // paths of the built Programs, by name
-	release      string            // the Debian release or exact version of the Packages; empty for the installed ones
-	root         string            // where that release is unpacked
-	bare         bool              // nodes run directly on this machine, without the image
+	stop         cluster.Stop        // parsed from description.Stop
+	ready        time.Duration       // parsed from description.Ready
+	convert      func([]byte) []byte // see ReadConverted; may be nil
+	built        string              // ID of the image built from Build
+	content      string              // digest of the input of Build or Compose
+	buildLog     *buildlog.Log       // nil until something is built
+	made         map[string]string   // paths of the built Programs, by name
+	release      string              // the Debian release or exact version of the Packages; empty for the installed ones
+	root         string              // where that release is unpacked
+	bare         bool                // nodes run directly on this machine, without the image
 	to           cluster.Attachment
 	leads        bool     // the client program supports the request role
 	scans        bool     // the client program supports prefix scans

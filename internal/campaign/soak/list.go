@@ -26,14 +26,15 @@ func List(results string) (dirs []string, err error) {
 }
 
 // Latest returns the directory of the newest soak that was started with equivalent arguments, or "" if there is none.
-func Latest(results string, arguments []string) (string, error) {
+// system is the one that the arguments would test now, which also depends on the working directory.
+func Latest(results string, arguments []string, system string) (string, error) {
 	dirs, err := List(results)
 	if err != nil {
 		return "", err
 	}
 	for _, dir := range dirs {
 		info, _, err := Recorded(dir)
-		if err == nil && wasStartedWith(info, spec.Parse(arguments)) {
+		if err == nil && wasStartedWith(info, spec.Parse(arguments), system) {
 			return dir, nil
 		}
 	}
@@ -42,9 +43,13 @@ func Latest(results string, arguments []string) (string, error) {
 
 // wasStartedWith reports whether a soak's command line means the same as another, which may also name the system that
 // the soak has tested by default.
-func wasStartedWith(info rundir.Info, typed spec.Spec) bool {
+func wasStartedWith(info rundir.Info, typed spec.Spec, system string) bool {
 	var o runner.Options
 	if len(info.Command) == 0 || json.Unmarshal(info.Options, &o) != nil {
+		return false
+	}
+	isRaftnode := func(system string) bool { return system == "" || system == "raftnode" }
+	if isRaftnode(o.System) != isRaftnode(system) {
 		return false
 	}
 	stored := spec.Parse(info.Command[1:])

@@ -123,7 +123,7 @@ func recordedSystem(on *testbed.Testbed, r *replay.Recording, given string) (nam
 	if name = cmp.Or(given, r.Options.System); given == "" && file.Is(name) {
 		name = replay.Locate(name, r.Dir)
 	}
-	if s, err = on.FindSystem(name, r.Options.Containers...); err != nil && file.Is(name) {
+	if s, err = on.FindRecordedSystem(name, r.Options.Containers...); err != nil && file.Is(name) {
 		err = fmt.Errorf("%w. Use --system to say where the system file is now", err)
 	}
 	return name, s, err

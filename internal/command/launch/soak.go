@@ -62,7 +62,7 @@ func (r *Run) Origin(subject failurerecord.Subject) soak.Origin {
 
 // startOf returns a digest of how a system file starts a node now, or "" if name is no valid system file.
 func (r *Run) startOf(name string) string {
-	system, err := r.Testbed.FindSystem(name)
+	system, err := r.Testbed.FindRecordedSystem(name)
 	scripted, ok := system.(systems.Scripted)
 	if err != nil || !ok {
 		return ""
@@ -73,7 +73,7 @@ func (r *Run) startOf(name string) string {
 
 // rulesOf is like startOf, for what the system file counts as a failure, and that of an upgrade among the faults.
 func (r *Run) rulesOf(name string, faults []string) string {
-	system, err := r.Testbed.FindSystem(name)
+	system, err := r.Testbed.FindRecordedSystem(name)
 	described, ok := system.(*file.System)
 	if err != nil || !ok {
 		return ""
@@ -143,7 +143,7 @@ func (r *Run) LoadSoak(ctx context.Context, dir string) (e testbed.Environment, 
 	if err := useGivenEndpoints(r.Testbed, &o, dir); err != nil {
 		return e, recorded, refuse(err)
 	}
-	if r.System, err = r.Testbed.FindSystem(o.System, o.Containers...); err != nil {
+	if r.System, err = r.Testbed.FindRecordedSystem(o.System, o.Containers...); err != nil {
 		return e, recorded, refuse(err)
 	}
 	if err := r.System.Check(o.Settings()); err != nil { // it also learns what the client supports

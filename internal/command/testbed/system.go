@@ -9,6 +9,7 @@ import (
 	"coup/cluster"
 	"coup/docker"
 	"coup/internal/format"
+	"coup/internal/results/migrate"
 	"coup/internal/run/runner"
 	"coup/systems"
 	"coup/systems/builtin"
@@ -51,6 +52,14 @@ func (b *Testbed) FindSystem(name string, containers ...string) (systems.System,
 		return b.Own, nil
 	}
 	return builtin.Find(name)
+}
+
+// FindRecordedSystem is like FindSystem, for the system of a stored run, whose file may have former keys.
+func (b *Testbed) FindRecordedSystem(name string, containers ...string) (systems.System, error) {
+	if !file.Is(name) || b.Endpoints.Given() || b.NamesPods() {
+		return b.FindSystem(name, containers...)
+	}
+	return file.ReadConverted(name, containers, migrate.SystemFile)
 }
 
 // CheckOwnWorkload rejects a user's workload on a system that comes with coup. Such a system knows workloads by name,

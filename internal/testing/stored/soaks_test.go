@@ -38,9 +38,13 @@ func TestTodaysCommandLineFindsItsSoak(t *testing.T) {
 	for archive, command := range soakCommands {
 		t.Run(archive, func(t *testing.T) {
 			project := unpack(t, archive)
-			found, err := soak.Latest(filepath.Join(project, "results"), strings.Fields(command))
+			found, err := soak.Latest(filepath.Join(project, "results"), strings.Fields(command), "")
 			require.NoError(t, err)
 			require.Equal(t, only(t, project, "results/runs/soak/*"), found)
+			// Beside a coup.toml, --binary replaces the program of that system, which --raftnode did not.
+			found, err = soak.Latest(filepath.Join(project, "results"), strings.Fields(command), "coup.toml")
+			require.NoError(t, err)
+			require.Empty(t, found)
 		})
 	}
 }
@@ -52,7 +56,7 @@ func TestASoakIsFoundAfterTheStepsOfTheChangelog(t *testing.T) {
 	command := soakLoad + "--nodes 3 --faults isolated-removal,kill-leader --max-leadership 0 --window 2s " +
 		"--interval 1s --warm-up 200ms --overtime 0s --system "
 	for system, want := range map[string]string{"raftnode": only(t, project, "results/runs/soak/*"), "etcd": ""} {
-		found, err := soak.Latest(filepath.Join(project, "results"), strings.Fields(command+system))
+		found, err := soak.Latest(filepath.Join(project, "results"), strings.Fields(command+system), system)
 		require.NoError(t, err)
 		require.Equal(t, want, found)
 	}

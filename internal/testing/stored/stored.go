@@ -6,7 +6,8 @@
 //
 //	488d3b0   store format 4, and run directories
 //	322cf55   feature level 2, and a minimized scenario
-//	b038794   feature level 3
+//	b89ad86   feature level 3
+//	b038794   a run directory
 //	e1fe2d5   failed-before.json 1, and windows.jsonl 1
 //	4d5fa56   a configuration with a retiring voter
 //	68a2bfc   crash point coverage 1, and the faults of adaptive schedules

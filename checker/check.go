@@ -49,7 +49,7 @@ type Findings struct {
 
 // find runs each checker on the evidence.
 func find(ctx context.Context, evidence record.Evidence, options Options) Findings {
-	evidence = record.WithKeyCache(evidence)
+	evidence = record.WithKeyCache(record.InOrder(evidence))
 	j := checkState{evidence: evidence, options: options}
 	j.strict, j.excused = register.ExcuseLeaseReads(evidence, options.forRegister())
 	j.registers = j.strict

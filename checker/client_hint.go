@@ -148,7 +148,7 @@ func (r *Report) hintAtSetup(evidence record.Evidence, options Options) {
 	}
 	var ops []history.Op
 	if onRegisters != record.Never {
-		ops = slices.DeleteFunc(slices.Clone(evidence.Ops), func(op history.Op) bool { return op.Invoke >= firstFault })
+		ops = slices.Clone(hist.InvokedUntil(evidence.Ops, firstFault-1))
 	}
 	advice := setupAdvice(ops, onRegisters, options)
 	if advice == "" {

@@ -36,6 +36,7 @@ const longestSummary = 120
 //     before the first fault, or the run ended early.
 //   - Pass otherwise.
 func Conclude(evidence record.Evidence, findings Findings, options Options) Report {
+	evidence = record.InOrder(evidence)
 	missed := progress.MissedDeadlines(evidence, options.forProgress())
 	for i := range missed {
 		missed[i].Checker = NameRun

@@ -67,15 +67,20 @@ func CheckStream(ctx context.Context, scan func(yield func([]history.Event) erro
 	live, revisions := register.NewLiveFrom(options.Initial), new(raftstate.RevisionChecker)
 	keys := changedOnly{reveals: observes}
 	var head []history.Event // the first events of a register history
+	var completed history.Op // reused, because it escapes
+	streams := options.streamer()
 	all, transactions, leveled := 0, false, options.Model != "" || options.Isolation != ""
 	err := register.Scanner(scan).Each(ctx, func(e *history.Event) error {
 		if all++; all == 1 {
 			transactions = e.F == history.Txn
 		}
-		if transactions != (e.F == history.Txn) || !options.streams(e) {
+		if transactions != (e.F == history.Txn) || !streams(e) {
 			return errObjects
 		}
 		if !transactions && all <= maxInMemory {
+			if len(head) == cap(head) { // append would copy it five times
+				head = slices.Grow(head, min(7*len(head)+100, maxInMemory-len(head)))
+			}
 			head = append(head, *e)
 		}
 		// Transactions on registers that are too numerous for a search are also checked by isolation level.
@@ -85,8 +90,10 @@ func CheckStream(ctx context.Context, scan func(yield func([]history.Event) erro
 		}
 		revisions.Add(e)
 		if e.Type != history.Invoke {
-			keys.add(&history.Op{F: e.F, Key: e.Key, Out: e.Value, Outcome: e.Type, Error: e.Error, Invoke: e.Time,
-				Return: e.Time})
+			completed.F, completed.Key, completed.Out = e.F, e.Key, e.Value
+			completed.Outcome, completed.Error = e.Type, e.Error
+			completed.Invoke, completed.Return = e.Time, e.Time
+			keys.add(&completed)
 		}
 		return nil
 	})
@@ -134,17 +141,21 @@ func CheckStream(ctx context.Context, scan func(yield func([]history.Event) erro
 	return report, nil
 }
 
-// streams reports whether an event can be checked as it is read, which is possible for registers and transactions.
-func (o Options) streams(e *history.Event) bool {
-	if strings.HasPrefix(e.Error, history.ErrorImpossible) {
-		return false
+// streamer returns a function that reports whether an event can be checked as it is read, which is possible for
+// registers and transactions.
+func (o Options) streamer() func(*history.Event) bool {
+	registers := !o.Search && !o.guarantee().Weak() && (o.Model == "" || o.Model == model.Register)
+	return func(e *history.Event) bool {
+		if strings.HasPrefix(e.Error, history.ErrorImpossible) {
+			return false
+		}
+		if e.F == history.Txn {
+			return !o.Search && o.Initial == nil && (o.Model == model.Transactions || o.Model == "" &&
+				!model.HasMicroOp(e.Value, "add"))
+		}
+		_, list := e.Value.(history.List)
+		return registers && !list && e.F.OfRegister()
 	}
-	if e.F == history.Txn {
-		return !o.Search && o.Initial == nil && (o.Model == model.Transactions || o.Model == "" &&
-			!model.HasMicroOp(e.Value, "add"))
-	}
-	_, list := e.Value.(history.List)
-	return !o.Search && !o.guarantee().Weak() && !list && e.F.OfRegister() && (o.Model == "" || o.Model == model.Register)
 }
 
 // errObjects stops the scan of a history that cannot be checked as a stream, because its checkers need all of it.

@@ -60,7 +60,7 @@ func neverObserved(keys []string) string {
 // changedOnly finds the keys that were changed, and not observed since.
 type changedOnly struct {
 	reveals  func(*history.Op) bool
-	keys     map[string]keyTimes
+	keys     map[string]*keyTimes
 	observed bool // some key was observed
 }
 
@@ -71,18 +71,18 @@ type keyTimes struct {
 
 func (c *changedOnly) add(op *history.Op) {
 	if c.keys == nil {
-		c.keys = make(map[string]keyTimes)
+		c.keys = make(map[string]*keyTimes)
 	}
-	times, known := c.keys[op.Key]
-	if !known {
-		times = keyTimes{record.Never, hist.Earliest}
+	times := c.keys[op.Key]
+	if times == nil {
+		times = &keyTimes{record.Never, hist.Earliest}
+		c.keys[op.Key] = times
 	}
 	if c.reveals(op) {
 		times.observed, c.observed = max(times.observed, op.Return), true
 	} else if op.Outcome == history.OK && op.Process != hist.NoProcess {
 		times.changed = min(times.changed, op.Invoke)
 	}
-	c.keys[op.Key] = times
 }
 
 // list returns the keys in sorted order.

@@ -24,7 +24,7 @@ func TestProofsShowTheStatements(t *testing.T) {
 {"process":0,"type":"ok","f":"txn","value":[["r","x",null],["append","y",1]],"sql":"SELECT \"x\";\nCOMMIT;"}
 {"process":1,"type":"ok","f":"txn","value":[["r","y",null],["append","x",1]],"sql":"SELECT y;"}
 {"process":2,"type":"invoke","f":"txn","value":[["r","y",null]],"sql":{"of":"another program"}}
-{"process":2,"type":"fail","f":"txn","error":"impossible_response: [upsert] gone","sql":"BEGIN;\nSELECT z;"}
+{"process":2,"type":"fail","f":"txn","error":"impossible_response: [upsert] gone","sql_findings":[{"kind":"upsert","detail":"gone"}],"sql":"BEGIN;\nSELECT z;"}
 `
 	var events []history.Event
 	var written bytes.Buffer

@@ -71,7 +71,7 @@ const (
 	change                // a Pair or a Change
 )
 
-// table lists all operations, in the order in which reports show them.
+// table lists all operations, in the order in which reports show them. F.row knows the first three positions.
 var table = []Operation{
 	{F: Read, Names: []string{"get", "r", "final-read"}, takes: nothing, Answers: true, Register: true, Final: true},
 	{F: Write, Names: []string{"put", "set", "w"}, takes: scalar | list, Changes: true, Register: true},
@@ -113,6 +113,14 @@ func Operations() []Operation { return slices.Concat(table, definedOperations())
 
 // row returns the table entry for f, or an empty entry if f is unknown.
 func (f F) row() *Operation {
+	switch f { // checkers ask several times for each event, and these are the most frequent
+	case Read:
+		return &table[0]
+	case Write:
+		return &table[1]
+	case CAS:
+		return &table[2]
+	}
 	if o := byName[string(f)]; o != nil && o.F == f {
 		return o
 	}

@@ -3,7 +3,6 @@ package history
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -33,12 +32,12 @@ type Op struct {
 	// For a read, AskedLease is true if a lease read was allowed, and ByLease is true if the node reported that it
 	// served one.
 	AskedLease, ByLease bool
-	// Completion is the index of the completion, or 0 if there is none.
-	Completion int64
 	// Attempts is how many times a mutation was sent within a session, or 0 if it was sent only once. Repeated is true
 	// if an earlier attempt had taken effect.
-	Attempts int
 	Repeated bool
+	Attempts int
+	// Completion is the index of the completion, or 0 if there is none.
+	Completion int64
 
 	Revision      uint64
 	StoreRevision uint64
@@ -68,22 +67,40 @@ func Validate(events []Event) error {
 // Ops validates the events, as [Validate] does, and pairs each invocation with its completion. It returns the
 // operations in order of invocation.
 func Ops(events []Event) ([]Op, error) {
-	ops := make([]Op, 0, len(events)/2+1)
-	var joiner Joiner
-	open := make(map[int]int) // position in ops of each process's open operation
+	all := newPairing(len(events)/2 + 1)
 	for i := range events {
-		op, err := joiner.Take(&events[i])
-		if err != nil {
+		if err := all.add(&events[i]); err != nil {
 			return nil, &FormatError{Line: i + 1, What: err.Error()}
 		}
-		if events[i].Type == Invoke {
-			open[op.Process] = len(ops)
-			ops = append(ops, *op)
-		} else {
-			ops[open[op.Process]] = *op
-		}
 	}
-	return ops, nil
+	return all.ops, nil
+}
+
+// A pairing collects the operations of a history from its events.
+type pairing struct {
+	ops    []Op
+	joiner Joiner
+	open   map[int]int // position in ops of each process's latest operation
+	// from and to bound the invocations of the operations that are kept.
+	from, to time.Duration
+}
+
+func newPairing(capacity int) *pairing {
+	return &pairing{ops: make([]Op, 0, capacity), open: map[int]int{}, from: math.MinInt64, to: Never}
+}
+
+func (p *pairing) add(e *Event) error {
+	op, err := p.joiner.Take(e)
+	if err != nil || op.Invoke < p.from || op.Invoke > p.to {
+		return err
+	}
+	if e.Type == Invoke {
+		p.open[op.Process] = len(p.ops)
+		p.ops = append(p.ops, *op)
+	} else {
+		p.ops[p.open[op.Process]] = *op
+	}
+	return nil
 }
 
 // A Joiner pairs invocations with completions in a stream of events. It keeps only the operations that are in flight.
@@ -91,17 +108,27 @@ func Ops(events []Event) ([]Op, error) {
 type Joiner struct {
 	next int64
 	last time.Duration
-	open map[int]*Op
-	dead map[int]uint64 // bit set of the processes that had an Info, 64 per entry
-	free []*Op
+	live map[int]*latestOp // by process
+	dead map[int]uint64    // bit set of the processes that had an Info, 64 per entry
+	idle int               // the entries of live that are not open
+	free *latestOp         // of a process that was forgotten; may be nil
 }
+
+// latestOp is the latest operation of a process.
+type latestOp struct {
+	Op
+	open bool
+}
+
+// maxIdle is the number of idle processes that a Joiner remembers. Some histories use a new one for each operation.
+const maxIdle = 1000
 
 // Take processes the next event and returns the operation that it invokes or completes. A completed operation is valid
 // only until the next call. Take returns an error if the event is inconsistent with the earlier ones, and the Joiner
 // should not be used after that.
 func (j *Joiner) Take(e *Event) (*Op, error) {
-	if j.open == nil {
-		j.open, j.dead = make(map[int]*Op), make(map[int]uint64)
+	if j.live == nil {
+		j.live, j.dead = make(map[int]*latestOp), make(map[int]uint64)
 	}
 	if e.Index != j.next {
 		return nil, fmt.Errorf("the index is %d, but should be %d", e.Index, j.next)
@@ -113,48 +140,68 @@ func (j *Joiner) Take(e *Event) (*Op, error) {
 	if again := e.Attempts != 0 || e.Repeated; again && (e.Type == Invoke || !e.F.Changes() || e.Attempts < 2) {
 		return nil, fmt.Errorf("a %s event of type %s cannot have %d attempts", e.F, e.Type, e.Attempts)
 	}
-	op, busy := j.open[e.Process]
+	latest := j.live[e.Process]
+	busy := latest != nil && latest.open
 	if e.Type == Invoke {
 		switch {
 		case busy:
 			return nil, fmt.Errorf("process %d invokes an operation before its previous one has completed", e.Process)
-		case j.dead[e.Process>>6]>>(e.Process&63)&1 == 1:
+		case latest == nil && j.dead[e.Process>>6]>>(e.Process&63)&1 == 1:
 			return nil, fmt.Errorf("process %d is reused after an operation that completed as info", e.Process)
 		case !fits(e.F, e.Value):
 			return nil, fmt.Errorf("a %s cannot have the value %v", e.F, e.Value)
 		case e.Lease && e.F != Read:
 			return nil, fmt.Errorf("a %s cannot use a lease: only a read can", e.F)
 		}
-		if last := len(j.free) - 1; last >= 0 {
-			op, j.free = j.free[last], j.free[:last]
+		if latest == nil {
+			if latest, j.free = j.free, nil; latest == nil {
+				latest = new(latestOp)
+			}
+			j.live[e.Process] = latest
 		} else {
-			op = new(Op)
+			j.idle--
 		}
-		*op = Op{
-			Index: e.Index, Filed: e.Filed, Process: e.Process, F: e.F, Key: e.Key, In: e.Value,
-			Invoke: e.Time, Return: Never, Outcome: Info, Node: e.Node, Asked: e.Node,
-			AskedLease: e.Lease, Class: e.Class,
-		}
-		j.open[e.Process] = op
-		return op, nil
+		latest.open = true
+		latest.begin(e)
+		return &latest.Op, nil
 	}
 	if !busy {
 		return nil, fmt.Errorf("process %d completes an operation that it never invoked", e.Process)
 	}
-	if err := op.end(e); err != nil {
+	if err := latest.end(e); err != nil {
 		return nil, err
 	}
-	delete(j.open, e.Process)
-	j.free = append(j.free, op)
+	latest.open = false
 	if e.Type == Info {
 		j.dead[e.Process>>6] |= 1 << (e.Process & 63)
 	}
-	return op, nil
+	if e.Type == Info || j.idle == maxIdle {
+		delete(j.live, e.Process)
+		j.free = latest
+	} else {
+		j.idle++
+	}
+	return &latest.Op, nil
 }
 
 // Open returns the operations that have not completed, in order of invocation.
-func (j *Joiner) Open() []*Op {
-	return slices.SortedFunc(maps.Values(j.open), func(a, b *Op) int { return cmp.Compare(a.Index, b.Index) })
+func (j *Joiner) Open() (open []*Op) {
+	for _, latest := range j.live {
+		if latest.open {
+			open = append(open, &latest.Op)
+		}
+	}
+	slices.SortFunc(open, func(a, b *Op) int { return cmp.Compare(a.Index, b.Index) })
+	return open
+}
+
+// begin replaces the operation with the one that e invokes. A composite literal would be built first and then copied.
+func (op *Op) begin(e *Event) {
+	*op = Op{}
+	op.Index, op.Filed, op.Process = e.Index, e.Filed, e.Process
+	op.F, op.Key, op.In, op.Class = e.F, e.Key, e.Value, e.Class
+	op.Invoke, op.Return, op.Outcome = e.Time, Never, Info
+	op.Node, op.Asked, op.AskedLease = e.Node, e.Node, e.Lease
 }
 
 // end records the completion e in the operation.

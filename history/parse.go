@@ -14,15 +14,21 @@ import (
 // slower, and would make `coup check` take seven times the CPU time. For any other input it falls back to
 // Event.UnmarshalJSON, which defines the format and produces the errors.
 type parser struct {
-	texts       map[string]string // interned strings, since keys, nodes and errors recur
-	annotations map[string]bool   // names of fields that other programs added, which are ignored
+	texts       []interned      // recent strings by their hash, since keys, nodes and errors recur
+	annotations map[string]bool // names of fields that other programs added, which are ignored
 	at          int
 	line        []byte
 	unsupported bool // the fast path met unsupported input, so its result is invalid
 }
 
+// An interned string carries its last eight bytes, so that comparing a short one reads no other memory.
+type interned struct {
+	text string
+	tail uint64
+}
+
 // maxInterned limits the number of strings that a parser interns.
-const maxInterned = 1 << 14
+const maxInterned = 1 << 12
 
 // event parses a line into e.
 func (p *parser) event(line []byte, e *Event) error {
@@ -49,8 +55,14 @@ const (
 func (p *parser) fast(e *Event) bool {
 	has := 0
 	var value, held []byte
-	p.expect('{')
-	for more := true; more && !p.unsupported; more = p.skip(',') {
+	more := true
+	if value = p.usualFields(e); value != nil {
+		has = hasAll
+		more = p.skip(',')
+	} else {
+		p.expect('{')
+	}
+	for ; more && !p.unsupported; more = p.skip(',') {
 		name := p.quoted()
 		p.expect(':')
 		switch string(name) {
@@ -120,6 +132,49 @@ func (p *parser) fast(e *Event) bool {
 	return !p.unsupported && (e.Type != Invoke || fits(e.F, e.Value))
 }
 
+// usualFields parses the fields with which Writer begins every line, which is faster than looking at their names. It
+// returns the text of the value. For any other line, it returns nil and consumes nothing.
+func (p *parser) usualFields(e *Event) (value []byte) {
+	if p.literal(`{"index":`) {
+		e.Index = p.number()
+		if p.literal(`,"time":`) {
+			e.Time, e.Untimed = time.Duration(p.number()), false
+		}
+	}
+	if p.at > 0 && p.literal(`,"process":`) {
+		e.Process = int(p.number())
+		p.expectLiteral(`,"type":`)
+		e.Type = p.kind()
+		p.expectLiteral(`,"f":`)
+		e.F = p.function()
+		p.expectLiteral(`,"key":`)
+		e.Key = p.text()
+		p.expectLiteral(`,"value":`)
+		value = p.raw()
+	}
+	if p.unsupported || value == nil {
+		p.at, p.unsupported = 0, false
+		*e = Event{Index: unnumbered, Untimed: true}
+		return nil
+	}
+	if p.literal(`,"node":`) {
+		e.Node = p.text()
+	}
+	return value
+}
+
+// literal consumes a text if it comes next, and reports whether it does.
+func (p *parser) literal(text string) bool {
+	end := p.at + len(text)
+	if end > len(p.line) || string(p.line[p.at:end]) != text {
+		return false
+	}
+	p.at = end
+	return true
+}
+
+func (p *parser) expectLiteral(text string) { p.unsupported = !p.literal(text) || p.unsupported }
+
 func (p *parser) blank() {
 	for p.at < len(p.line) && (p.line[p.at] == ' ' || p.line[p.at] == '\t' || p.line[p.at] == '\r') {
 		p.at++
@@ -174,15 +229,20 @@ func (p *parser) escaped() (text string) {
 }
 
 func (p *parser) intern(raw []byte) string {
-	if text, known := p.texts[string(raw)]; known {
-		return text
+	if p.texts == nil {
+		p.texts = make([]interned, maxInterned)
 	}
-	if p.texts == nil || len(p.texts) >= maxInterned {
-		p.texts = make(map[string]string)
+	var hash uint
+	var tail uint64
+	for _, c := range raw {
+		hash = 11*hash + uint(c) // keys that differ in a short decimal number do not collide
+		tail = tail<<8 | uint64(c)
 	}
-	text := string(raw)
-	p.texts[text] = text
-	return text
+	known := &p.texts[hash%maxInterned]
+	if known.tail != tail || len(known.text) != len(raw) || len(raw) > 8 && known.text != string(raw) {
+		*known = interned{string(raw), tail}
+	}
+	return known.text
 }
 
 // number reads an integer of at most 18 digits.
@@ -226,11 +286,15 @@ func digits(text []byte) (n int64, length int) {
 }
 
 func (p *parser) kind() Type {
-	text := p.quoted()
-	for _, t := range [...]Type{OK, Invoke, Info, Fail} {
-		if string(text) == string(t) {
-			return t
-		}
+	switch string(p.quoted()) {
+	case string(OK):
+		return OK
+	case string(Invoke):
+		return Invoke
+	case string(Info):
+		return Info
+	case string(Fail):
+		return Fail
 	}
 	p.unsupported = true
 	return ""
@@ -238,10 +302,13 @@ func (p *parser) kind() Type {
 
 func (p *parser) function() F {
 	text := p.quoted()
-	for _, f := range [...]F{Read, Write, CAS} {
-		if string(text) == string(f) {
-			return f
-		}
+	switch string(text) {
+	case string(Read):
+		return Read
+	case string(Write):
+		return Write
+	case string(CAS):
+		return CAS
 	}
 	f := F(p.intern(text))
 	p.unsupported = p.unsupported || !f.known()

@@ -12,8 +12,8 @@ import (
 	"coup/internal/plaintext"
 )
 
-// chunk is the number of bytes that are read at a time for one decoding goroutine.
-const chunk = 1 << 20
+// chunk is the number of bytes that are read at a time for one decoding goroutine. Its events fit the CPU's cache.
+const chunk = 128 << 10
 
 // A part is a chunk of a file that consists of whole lines.
 type part struct {
@@ -116,7 +116,7 @@ func cut(r io.Reader, used *sync.Pool, yield func(*part) bool) error {
 		end := -1
 		for end < 0 && !piece.last {
 			from := len(piece.text)
-			piece.text = append(piece.text, make([]byte, chunk)...)
+			piece.text = slices.Grow(piece.text, chunk)[:from+chunk]
 			n, err := io.ReadFull(r, piece.text[from:])
 			piece.text = piece.text[:from+n]
 			if err == io.EOF || err == io.ErrUnexpectedEOF {

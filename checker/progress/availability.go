@@ -169,7 +169,7 @@ func (a *availability) summarizeOutages() {
 			continue
 		}
 		var longest time.Duration
-		for _, outage := range stats.Outages(a.evidence.Ops, kind, load) {
+		for outage := range stats.Outages(a.evidence.Ops, kind, load) {
 			longest = max(longest, outage.Length())
 		}
 		a.summary("The longest time without a successful %s was %.1f s.", kind, longest.Seconds())
@@ -257,18 +257,18 @@ func atHistoryResolution(t record.Timeline, ops []history.Op) record.Timeline {
 // phase. For a lock, an acquire counts as the read.
 func finalReads(evidence record.Evidence) (written int, missing []string) {
 	for _, key := range record.Keys(evidence) {
-		if slices.ContainsFunc(key.Ops, func(op history.Op) bool { return op.F == history.Txn }) {
+		if slices.ContainsFunc(key.Ops, func(op *history.Op) bool { return op.F == history.Txn }) {
 			keys, unread := finalTransactions(key.Ops, evidence.Timeline.Final)
 			written, missing = written+keys, append(missing, unread...)
 			continue
 		}
-		if !slices.ContainsFunc(key.Ops, func(op history.Op) bool {
+		if !slices.ContainsFunc(key.Ops, func(op *history.Op) bool {
 			return op.F.Changes() && op.Outcome != history.Fail
 		}) {
 			continue
 		}
 		written++
-		if !slices.ContainsFunc(key.Ops, func(op history.Op) bool {
+		if !slices.ContainsFunc(key.Ops, func(op *history.Op) bool {
 			return op.F.Final() && op.Outcome == history.OK && op.Invoke >= evidence.Timeline.Final
 		}) {
 			missing = append(missing, key.Key)
@@ -299,7 +299,7 @@ func silentHolder(evidence record.Evidence, lock string) (string, time.Duration)
 }
 
 // finalTransactions is like finalReads, for the keys that transactions access.
-func finalTransactions(ops []history.Op, since time.Duration) (count int, missing []string) {
+func finalTransactions(ops []*history.Op, since time.Duration) (count int, missing []string) {
 	written, read, scanned := make(map[string]bool), make(map[string]bool), make(map[string]bool)
 	for _, op := range ops {
 		last := op.Outcome == history.OK && op.Invoke >= since

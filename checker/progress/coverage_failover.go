@@ -59,14 +59,8 @@ func UnprovenRecoveries(e record.Evidence, options Options) (gaps []string) {
 			continue
 		}
 		var progress WindowProgress
-		served := false
-		for i := range e.Ops {
-			op := &e.Ops[i]
-			if op.Invoke >= w.From && op.Invoke <= w.To {
-				progress.Take(op, op.Return <= w.To)
-			}
-			served = served || op.Outcome == history.OK && op.Return <= f.From && op.Return >= f.Begun-servingBefore &&
-				hist.IsChange(op)
+		for _, op := range hist.Pointers(hist.InvokedBetween(e.Ops, w.From, w.To)) {
+			progress.Take(op, op.Return <= w.To)
 		}
 		required := windowsRequiringProgress([]window{{from: w.From, to: w.To}}, healthy, e.Faults) > 0 &&
 			slices.ContainsFunc(healthy, func(s record.Span) bool { return s.From < w.To && w.To <= s.To })
@@ -74,7 +68,7 @@ func UnprovenRecoveries(e record.Evidence, options Options) (gaps []string) {
 		case progress.Recovered():
 			recovered = append(recovered, f)
 		case !throttled && record.StallExcuse(e, w) != "":
-		case progress.lacks() != "" && !f.Brief && required && served:
+		case progress.lacks() != "" && !f.Brief && required && servedBefore(e.Ops, f):
 			stopped[i] = fmt.Sprintf("%s succeeded from %s to %s while %s was active on %s, although a quorum was healthy. "+
 				"The run does not show that the cluster recovers from this; use a longer --window, or --overtime.",
 				progress.lacks(), hist.Time(w.From), hist.Time(w.To), f.Name, strings.Join(f.Targets, " "))
@@ -109,4 +103,14 @@ func hitLeader(e record.Evidence, f record.Fault) bool {
 		}
 	}
 	return slices.ContainsFunc(f.Targets, func(node string) bool { return leads[node] })
+}
+
+// servedBefore reports whether a change succeeded shortly before a fault.
+func servedBefore(ops []history.Op, f record.Fault) bool {
+	for _, op := range slices.Backward(hist.InvokedUntil(ops, f.From)) {
+		if op.Outcome == history.OK && op.Return <= f.From && op.Return >= f.Begun-servingBefore && hist.IsChange(&op) {
+			return true
+		}
+	}
+	return false
 }

@@ -1,10 +1,12 @@
 package progress
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"slices"
 	"strings"
+	"sync"
 
 	"coup/checker/internal/hist"
 	"coup/checker/record"
@@ -74,11 +76,9 @@ func disturbedClients(e record.Evidence, f record.Fault) bool {
 		return false
 	}
 	all, failed := 0, 0
-	for i := range e.Ops {
-		if op := &e.Ops[i]; op.Invoke > f.From && op.Invoke < f.To {
-			if all++; op.Outcome != history.OK && !strings.HasPrefix(op.Error, history.ErrorMismatch) {
-				failed++
-			}
+	for _, op := range hist.Pointers(hist.InvokedBetween(e.Ops, f.From+1, f.To-1)) {
+		if all++; op.Outcome != history.OK && !strings.HasPrefix(op.Error, history.ErrorMismatch) {
+			failed++
 		}
 	}
 	return failed >= max(5, all/50)
@@ -110,27 +110,31 @@ func crossed(ops []history.Op, f record.Fault, reach map[string][]string) string
 	within := func(op *history.Op) bool {
 		return op.Outcome == history.OK && op.Invoke > f.From && op.Return < f.To && op.Attempts <= 1 && reach[op.Node] != nil
 	}
+	during := hist.InvokedBetween(ops, f.From+1, f.To-1)
 	writers := make(map[datum]*history.Op) // nil for a value that was written more than once
-	for i := range ops {
-		if op := &ops[i]; op.Invoke < f.To {
-			eachWritten(op, func(d datum) {
-				if _, again := writers[d]; again {
-					writers[d] = nil
-				} else {
-					writers[d] = op
-				}
-			})
-		}
+	for _, op := range hist.Pointers(during) {
+		eachWritten(op, func(d datum) {
+			if _, again := writers[d]; again {
+				writers[d] = nil
+			} else {
+				writers[d] = op
+			}
+		})
 	}
-	for i := range ops {
-		read := &ops[i]
+	forgetEarlierWrites := sync.OnceFunc(func() { // it reads most of the history, so it waits for a suspect
+		for _, op := range hist.Pointers(hist.InvokedUntil(ops, f.From)) {
+			eachWritten(op, func(d datum) { delete(writers, d) })
+		}
+	})
+	for _, read := range hist.Pointers(during) {
 		if !within(read) {
 			continue
 		}
 		var write *history.Op
 		eachRead(read, func(d datum) {
 			if w := writers[d]; w != nil && within(w) && !slices.Contains(reach[w.Node], read.Node) {
-				write = w
+				forgetEarlierWrites()
+				write = cmp.Or(writers[d], write)
 			}
 		})
 		if write != nil {

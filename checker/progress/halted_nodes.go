@@ -23,7 +23,7 @@ func HaltedNodeResponses(evidence record.Evidence) (found []string) {
 			return asked > f.From && at < f.To && slices.Contains(f.Halted, node)
 		}
 		node, at, advice := "", record.Never, ""
-		for _, op := range evidence.Ops {
+		for _, op := range hist.InvokedBetween(evidence.Ops, f.From, f.To) {
 			if op.Return < at && provesRunning(op) && meanwhile(op.Node, op.Invoke, op.Return) {
 				node, at, advice = op.Node, op.Return, ""
 				if op.Term == 0 {

@@ -34,8 +34,7 @@ func (a *availability) lateNotifications() {
 	}
 	for _, key := range record.Keys(a.evidence) {
 		var changes []acknowledged
-		for i := range key.Ops {
-			op := &key.Ops[i]
+		for _, op := range key.Ops {
 			if strings.HasPrefix(op.Error, history.ErrorLate) {
 				waited := record.Span{From: op.Invoke, To: op.Return}
 				exposed := record.Span{From: waited.From - resubscribeTime, To: waited.To}
@@ -121,7 +120,7 @@ type acknowledged struct {
 
 // acknowledgements returns a register's acknowledged writes, sorted by revision. If the response to a write has no
 // revision, the revision is taken from a watch that reported the write.
-func acknowledgements(ops []history.Op) (all []acknowledged) {
+func acknowledgements(ops []*history.Op) (all []acknowledged) {
 	revisions := make(map[history.Value]uint64)
 	for i := range ops {
 		if list, any := ops[i].Out.(history.List); any && ops[i].F == history.Watch {
@@ -132,7 +131,7 @@ func acknowledgements(ops []history.Op) (all []acknowledged) {
 		}
 	}
 	for i := range ops {
-		op := &ops[i]
+		op := ops[i]
 		if _, value := hist.Arguments(op); op.F != history.Read && op.F != history.Watch && op.Outcome == history.OK {
 			if revision := cmp.Or(op.Revision, revisions[value]); revision > 0 {
 				all = append(all, acknowledged{revision, op.Return})

@@ -29,8 +29,7 @@ keys:
 	for _, key := range record.Keys(evidence) {
 		var lastSign time.Duration // latest activity of any client that may hold the key
 		leased := false
-		for i := range key.Ops {
-			op := &key.Ops[i]
+		for _, op := range key.Ops {
 			if !findsHeld(op) {
 				if op.F != history.Read && (op.F != history.Acquire || op.Outcome != history.Fail) {
 					if lastSign = max(lastSign, op.Invoke); op.Return != history.Never {

@@ -3,6 +3,7 @@ package raftstate
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 	"time"
 
@@ -48,7 +49,7 @@ func Leaders(evidence record.Evidence) record.Finding {
 	// A response reflects some moment after its request, so only a request sent after a claim can contradict it.
 	next := 0
 	reported := make(map[string]bool)
-	for _, s := range reportedTerms(evidence) {
+	for s := range reportedTerms(evidence) {
 		for ; next < len(claims) && claims[next].at < s.asked; next++ {
 			if c := claims[next]; c.kept && c.term > highest[c.incarnation].term {
 				highest[c.incarnation] = c
@@ -95,19 +96,29 @@ type termReport struct {
 	term        uint64
 }
 
-// reportedTerms returns the terms that nodes reported in observations and responses, in order of request time.
-func reportedTerms(evidence record.Evidence) []termReport {
-	var reports []termReport
+// reportedTerms yields the terms that nodes reported in observations and responses, in order of request time.
+func reportedTerms(evidence record.Evidence) iter.Seq[termReport] {
+	var observed []termReport
 	for _, o := range evidence.Observations {
 		if o.HasTerm() {
-			reports = append(reports, termReport{o.Asked, o.Time, o.Node, o.Incarnation(), o.Term})
+			observed = append(observed, termReport{o.Asked, o.Time, o.Node, o.Incarnation(), o.Term})
 		}
 	}
-	for _, op := range evidence.Ops {
-		if op.Outcome == history.OK && op.Term > 0 {
-			reports = append(reports, termReport{op.Invoke, op.Return, op.Node, op.Node, op.Term})
+	slices.SortStableFunc(observed, func(a, b termReport) int { return cmp.Compare(a.asked, b.asked) })
+	return func(yield func(termReport) bool) {
+		rest := observed
+		for i := range evidence.Ops {
+			op := &evidence.Ops[i]
+			for ; len(rest) > 0 && rest[0].asked <= op.Invoke; rest = rest[1:] {
+				if !yield(rest[0]) {
+					return
+				}
+			}
+			reported := op.Outcome == history.OK && op.Term > 0
+			if reported && !yield(termReport{op.Invoke, op.Return, op.Node, op.Node, op.Term}) {
+				return
+			}
 		}
+		slices.Values(rest)(yield)
 	}
-	slices.SortStableFunc(reports, func(a, b termReport) int { return cmp.Compare(a.asked, b.asked) })
-	return reports
 }

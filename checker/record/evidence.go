@@ -1,6 +1,8 @@
 package record
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"coup/checker/internal/hist"
@@ -12,9 +14,9 @@ const Never = history.Never
 
 // Evidence is everything that a run recorded. All times are relative to the start of the run.
 type Evidence struct {
-	Ops          []history.Op
-	Faults       []Fault // in order of start time
-	Plan         []Plan  // one per planned fault type
+	Ops          []history.Op // in order of invocation; see InOrder
+	Faults       []Fault      // in order of start time
+	Plan         []Plan       // one per planned fault type
 	Observations []Observation
 	Incidents    []Incident // in the order in which they were noticed
 	Timeline     Timeline
@@ -48,13 +50,25 @@ type Evidence struct {
 	// of them, MaxValueSize for the largest.
 	Scope Scope
 
-	split []hist.KeyOps // cache of Ops grouped by key; may be nil
+	split []hist.KeyIndex // cache of Ops grouped by key; may be nil
 }
 
 // WithKeyCache returns e with its operations already grouped by key, so that several checkers can share that work.
 // Use [WithOps] to change the operations of the result.
 func WithKeyCache(e Evidence) Evidence {
-	e.split = hist.ByKey(e.Ops)
+	e.split = hist.IndexByKey(e.Ops)
+	return e
+}
+
+// InOrder returns e with its operations in order of invocation, in which the checkers search them by time. Those of a
+// recorded history already are.
+func InOrder(e Evidence) Evidence {
+	for i := 1; i < len(e.Ops); i++ {
+		if e.Ops[i].Invoke < e.Ops[i-1].Invoke {
+			byInvocation := func(a, b history.Op) int { return cmp.Compare(a.Invoke, b.Invoke) }
+			return WithOps(e, slices.SortedStableFunc(slices.Values(e.Ops), byInvocation))
+		}
+	}
 	return e
 }
 
@@ -65,11 +79,11 @@ func WithOps(e Evidence, ops []history.Op) Evidence {
 }
 
 // Keys returns the operations grouped by key.
-func Keys(e Evidence) []hist.KeyOps {
+func Keys(e Evidence) []hist.KeyIndex {
 	if e.split != nil {
 		return e.split
 	}
-	return hist.ByKey(e.Ops)
+	return hist.IndexByKey(e.Ops)
 }
 
 // Complete reports whether the record is complete. An incomplete record may lack a required success or the healing of a
@@ -133,9 +147,9 @@ type Timeline struct {
 // LoadPhase returns the span of the workload phase. If the run ended during that phase, the span ends with the last
 // event.
 func LoadPhase(evidence Evidence) Span {
-	load := Span{From: evidence.Timeline.Load, To: hist.LastEvent(evidence.Ops)}
-	if evidence.Timeline.Quiet > 0 {
-		load.To = evidence.Timeline.Quiet
+	load := Span{From: evidence.Timeline.Load, To: evidence.Timeline.Quiet}
+	if load.To <= 0 {
+		load.To = hist.LastEvent(evidence.Ops)
 	}
 	load.To = max(load.From, load.To)
 	return load

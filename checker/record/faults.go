@@ -72,8 +72,9 @@ func (e Evidence) served(node string, within Span) bool {
 			responded = min(responded, max(o.Time, within.From))
 		}
 	}
-	for i := range e.Ops {
-		op := &e.Ops[i]
+	ops := hist.InvokedUntil(e.Ops, within.To)
+	for i := len(ops) - 1; i >= 0 && responded > changed; i-- { // the latest ones usually decide
+		op := &ops[i]
 		if op.Outcome != history.OK || op.Return < within.From || op.Return > within.To {
 			continue
 		}

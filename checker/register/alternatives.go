@@ -17,8 +17,8 @@ const maxAlternatives = 12
 // alternatives returns the values that a read completing at end could legally return, oldest first. It must be called
 // before b processes that completion.
 func (b *blocks) alternatives(read *pending, end time.Duration) (could []history.Value) {
-	wrote := make(map[history.Value]int64, len(b.values)+len(b.unknown))
-	for value, w := range b.values {
+	wrote := make(map[history.Value]int64, b.values.len()+len(b.unknown))
+	for value, w := range b.values.all() {
 		wrote[value] = -1
 		if w.by != nil {
 			wrote[value] = w.by.index
@@ -78,9 +78,9 @@ type fork struct {
 func (b *blocks) clone() *fork {
 	f := &fork{blocks: *b, pendings: map[*pending]*pending{}, writes: map[*written]*written{}, sets: map[*block]*block{}}
 	f.queriedRead, f.failedCAS = -1, nil
-	f.values = make(map[history.Value]*written, len(b.values))
-	for value, w := range b.values {
-		f.values[value] = f.written(w)
+	f.values = valueTable{}
+	for value, w := range b.values.all() {
+		f.values.set(value, f.written(w))
 	}
 	f.unknown = maps.Clone(b.unknown)
 	f.open = make([]*pending, len(b.open))

@@ -1,7 +1,6 @@
 package register
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -24,7 +23,7 @@ import (
 //
 // Only the operations in flight and the values that can still be read are kept in memory.
 type blocks struct {
-	values    map[history.Value]*written
+	values    valueTable
 	unknown   map[history.Value]unknownChange // by written value, which is then not in values
 	open      []*pending                      // in order of invocation
 	newest    latest                          // among all blocks
@@ -128,8 +127,9 @@ func newBlocks() *blocks {
 	unwritten := &written{number: firstValue, block: &block{first: hist.Earliest, last: hist.Earliest, opens: -1,
 		ends: -1},
 		replacedAt: record.Never}
-	return &blocks{values: map[history.Value]*written{history.Absent{}: unwritten},
-		unknown: make(map[history.Value]unknownChange), queriedRead: -1}
+	b := &blocks{unknown: make(map[history.Value]unknownChange), queriedRead: -1}
+	b.values.set(history.Absent{}, unwritten)
+	return b
 }
 
 // decided reports whether checking has stopped, because of a violation or because blocks cannot decide.
@@ -148,7 +148,7 @@ func (b *blocks) invoke(op *history.Op) *pending {
 			return p
 		}
 		p.written = &written{by: p, replacedAt: record.Never}
-		b.values[p.change] = p.written
+		b.values.set(p.change, p.written)
 	}
 	b.open = append(b.open, p)
 	if b.failedCAS != nil {
@@ -181,8 +181,8 @@ func (b *blocks) end(p *pending, op *history.Op) {
 	case p.written.block != nil:
 		b.conflict(hist.Earliest, p.index, p.written.seenBy) // it failed, but its value was observed
 	default:
-		if b.values[p.change] == p.written {
-			delete(b.values, p.change)
+		if b.values.get(p.change) == p.written {
+			b.values.delete(p.change)
 		}
 		if b.failedCAS != nil {
 			b.failedCAS.steps[p.step].does = nothing
@@ -342,7 +342,7 @@ func (b *blocks) close(p *pending) {
 		b.open = b.open[1:]
 	}
 	const few = 16
-	if len(b.values) > 2*b.swept+few {
+	if b.values.len() > 2*b.swept+few {
 		b.sweep()
 	}
 }
@@ -350,7 +350,7 @@ func (b *blocks) close(p *pending) {
 // forgetOutcome reduces an unobserved write of unknown outcome to an unknownChange.
 func (b *blocks) forgetOutcome(p *pending) {
 	if p.written != nil && p.written.block == nil {
-		delete(b.values, p.change)
+		b.values.delete(p.change)
 		b.unknown[p.change] = unknownChange{p.index, p.step, p.written.number, p.begin, p.old}
 	}
 }
@@ -358,16 +358,24 @@ func (b *blocks) forgetOutcome(p *pending) {
 // find returns the write of a value that p observed or expects, or nil if there is none. An unknownChange does not
 // record which blocks preceded it. But it is now in the same block as p, so it follows every block that p follows.
 func (b *blocks) find(value history.Value, p *pending) *written {
-	change, any := b.unknown[value]
+	change, any := b.unknownChangeOf(value)
 	if !any {
-		return b.values[value]
+		return b.values.get(value)
 	}
 	delete(b.unknown, value)
 	w := &written{number: change.number, replacedAt: record.Never}
 	w.by = &pending{index: change.index, step: change.step, begin: change.begin, change: value, old: change.old,
 		written: w, unknown: true, before: p.before}
-	b.values[value] = w
+	b.values.set(value, w)
 	return w
+}
+
+// unknownChangeOf looks up a value in b.unknown. Even an empty map would inspect the value.
+func (b *blocks) unknownChangeOf(value history.Value) (change unknownChange, found bool) {
+	if len(b.unknown) > 0 {
+		change, found = b.unknown[value]
+	}
+	return change, found
 }
 
 // number returns the index in refusals.values of a findable value.
@@ -375,7 +383,7 @@ func (b *blocks) number(value history.Value) int32 {
 	if change, any := b.unknown[value]; any {
 		return change.number
 	}
-	return b.values[value].number
+	return b.values.get(value).number
 }
 
 // mightReplace records a cas of unknown outcome.
@@ -410,23 +418,15 @@ func (b *blocks) conclude() {
 
 // findable reports whether an operation can still observe the value.
 func (b *blocks) findable(value history.Value) bool {
-	_, unknown := b.unknown[value]
-	w := b.values[value]
+	_, unknown := b.unknownChangeOf(value)
+	w := b.values.get(value)
 	return unknown || w != nil && !b.over(w)
 }
 
 // sweep forgets the values that can no longer be observed.
 func (b *blocks) sweep() {
-	before := len(b.values)
-	for value, w := range b.values {
-		if b.over(w) {
-			delete(b.values, value)
-		}
-	}
-	b.swept = len(b.values)
-	if b.swept < before/8 { // a map does not shrink by itself
-		b.values = maps.Clone(b.values)
-	}
+	b.values.deleteFunc(b.over)
+	b.swept = b.values.len()
 }
 
 // over reports whether no current or future operation can observe the value.

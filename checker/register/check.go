@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -72,8 +73,10 @@ func Linearizability(ctx context.Context, evidence record.Evidence, options Opti
 	defer cancel()
 	keys := record.Keys(evidence)
 	if options.Initial != nil {
+		keys = slices.Clone(keys)
 		for i, key := range keys {
-			keys[i].Ops = append([]history.Op{hist.InitialWrite(history.Write, key.Key, options.Initial)}, key.Ops...)
+			first := hist.InitialWrite(history.Write, key.Key, options.Initial)
+			keys[i].Ops = append([]*history.Op{&first}, key.Ops...)
 		}
 	}
 	results := checkKeys(ctx, keys, options)
@@ -91,7 +94,7 @@ func Linearizability(ctx context.Context, evidence record.Evidence, options Opti
 		}
 		if r.Outcome == NotLinearizable && explained < maxExplained {
 			explained++
-			found := prove(ctx, keys[i].Ops, r.conflict, options.budget())
+			found := prove(ctx, keys[i].Copy(), r.conflict, options.budget())
 			r.explain(found, evidence)
 			r.Page = visualize(ctx, r.Key, found.ops, evidence, options)
 		}
@@ -104,7 +107,7 @@ func Linearizability(ctx context.Context, evidence record.Evidence, options Opti
 }
 
 // describeOmitted describes the violations beyond those that the report explains, for at most maxProofTime.
-func describeOmitted(ctx context.Context, suspects []KeyResult, keys []hist.KeyOps, evidence record.Evidence,
+func describeOmitted(ctx context.Context, suspects []KeyResult, keys []hist.KeyIndex, evidence record.Evidence,
 	options Options) {
 	ctx, cancel := context.WithTimeout(ctx, maxProofTime)
 	defer cancel()
@@ -112,8 +115,8 @@ func describeOmitted(ctx context.Context, suspects []KeyResult, keys []hist.KeyO
 		if r.Outcome != NotLinearizable || len(r.Explanation) > 0 {
 			continue
 		}
-		keys = keys[slices.IndexFunc(keys, func(k hist.KeyOps) bool { return k.Key == r.Key }):] // both are in one order
-		found := prove(ctx, keys[0].Ops, r.conflict, options.budget())
+		keys = keys[slices.IndexFunc(keys, func(k hist.KeyIndex) bool { return k.Key == r.Key }):] // both are in one order
+		found := prove(ctx, keys[0].Copy(), r.conflict, options.budget())
 		if ctx.Err() != nil { // an unfinished proof may blame the wrong operation
 			return
 		}
@@ -136,13 +139,17 @@ func (r *KeyResult) explain(p proof, evidence record.Evidence) {
 }
 
 // checkKeys checks the keys concurrently, with options.Workers goroutines.
-func checkKeys(ctx context.Context, keys []hist.KeyOps, options Options) []KeyResult {
+func checkKeys(ctx context.Context, keys []hist.KeyIndex, options Options) []KeyResult {
 	results := make([]KeyResult, len(keys))
 	var workers errgroup.Group
 	workers.SetLimit(options.Workers)
+	buffers := sync.Pool{New: func() any { return new([]history.Op) }}
 	for i, key := range keys {
 		workers.Go(func() error {
-			results[i] = checkKey(ctx, key, options)
+			ops := buffers.Get().(*[]history.Op)
+			defer buffers.Put(ops)
+			*ops = key.AppendTo((*ops)[:0])
+			results[i] = checkKey(ctx, hist.KeyOps{Key: key.Key, Ops: *ops}, options)
 			return nil
 		})
 	}

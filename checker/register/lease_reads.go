@@ -109,10 +109,16 @@ func ExcuseLeaseReads(evidence record.Evidence, options Options) (strict record.
 	if len(beyond) == 0 {
 		return evidence, nil
 	}
-	strict = record.WithOps(evidence, nil)
+	isExcused := func(op history.Op) bool {
+		return op.F == history.Read && op.Outcome == history.OK && op.AskedLease && op.ByLease &&
+			slices.ContainsFunc(beyond, func(e Excess) bool { return op.Invoke <= e.To && op.Return >= e.From })
+	}
+	if !slices.ContainsFunc(evidence.Ops, isExcused) {
+		return evidence, nil
+	}
+	strict = record.WithOps(evidence, make([]history.Op, 0, len(evidence.Ops)))
 	for _, op := range evidence.Ops {
-		stale := op.F == history.Read && op.Outcome == history.OK && op.AskedLease && op.ByLease
-		if stale && slices.ContainsFunc(beyond, func(e Excess) bool { return op.Invoke <= e.To && op.Return >= e.From }) {
+		if isExcused(op) {
 			excused = append(excused, op)
 		} else {
 			strict.Ops = append(strict.Ops, op)
@@ -140,15 +146,19 @@ func CheckLeaseReads(ctx context.Context, evidence record.Evidence, excused []hi
 	ctx, cancel := context.WithTimeout(ctx, options.Timeout)
 	defer cancel()
 	found.Bound, found.Beyond, found.Excused = options.Lease, options.Lease.beyond(evidence.Faults), len(excused)
-	var keys []hist.KeyOps
+	var keys []hist.KeyIndex
 	for _, key := range record.Keys(evidence) {
 		suspect := slices.ContainsFunc(strict.Suspect, func(r KeyResult) bool { return r.Key == key.Key })
-		if !suspect && slices.ContainsFunc(excused, func(op history.Op) bool { return op.Key == key.Key }) {
+		if !slices.ContainsFunc(excused, func(op history.Op) bool { return op.Key == key.Key }) {
+			continue
+		}
+		if !suspect {
 			keys = append(keys, key)
 		}
+		ops := key.Copy()
 		for _, op := range excused {
 			if op.Key == key.Key {
-				found.checkPossible(op, key.Ops)
+				found.checkPossible(op, ops)
 			}
 		}
 	}

@@ -26,8 +26,8 @@ type Live struct {
 
 	joiner       history.Joiner
 	keys         map[string]*liveKey
-	under        map[int]inFlight // by process
-	due          []ended          // completions at the current time, deferred until its invocations are processed
+	under        map[int]*inFlight // by process
+	due          []ended           // completions at the current time, deferred until its invocations are processed
 	now          time.Duration
 	line         time.Duration // time of the latest event, adjusted so that all events have distinct times
 	swept        int           // number of keys at the last full sweep
@@ -92,7 +92,7 @@ func (v *LiveViolation) String() string {
 
 // NewLive returns a Live for an empty history.
 func NewLive() *Live {
-	return &Live{keys: make(map[string]*liveKey), under: make(map[int]inFlight), began: hist.Earliest}
+	return &Live{keys: make(map[string]*liveKey), under: make(map[int]*inFlight), began: hist.Earliest}
 }
 
 // NewLiveFrom is like [NewLive], for registers that hold initial before their first write. nil means absent.
@@ -133,10 +133,15 @@ func (l *Live) Take(e *history.Event) error {
 			l.keys[op.Key] = key
 			l.sweep()
 		}
-		if u := l.under[op.Process]; key.recordedOrder == nil && u.key == key && u.ended == e.Time {
+		u := l.under[op.Process]
+		if u == nil {
+			u = new(inFlight)
+			l.under[op.Process] = u
+		}
+		if key.recordedOrder == nil && u.key == key && u.ended == e.Time {
 			key.recordedOrder = l.useRecordedOrder(key)
 		}
-		l.under[op.Process] = inFlight{key: key, pending: key.blocks.invoke(op)}
+		*u = inFlight{key: key, pending: key.blocks.invoke(op)}
 		if key.recordedOrder != nil {
 			at := *op
 			at.Invoke = l.line
@@ -156,15 +161,18 @@ func (l *Live) Take(e *history.Event) error {
 	}
 	u := l.under[op.Process]
 	u.ended = e.Time
-	if l.under[op.Process] = u; op.Outcome == history.Info {
+	if op.Outcome == history.Info {
 		delete(l.under, op.Process) // the process is never used again
 	}
-	l.due = append(l.due, ended{u, *op})
+	l.due = slices.Grow(l.due, 1)[:len(l.due)+1]
+	due := &l.due[len(l.due)-1]
+	due.inFlight = *u
+	due.op = *op
 	if l.SkipLeases && op.ByLease {
-		l.due[len(l.due)-1].op.Outcome = history.Fail
+		due.op.Outcome = history.Fail
 	}
 	if recordedOrder := u.key.recordedOrder; recordedOrder != nil {
-		at := l.due[len(l.due)-1].op
+		at := due.op
 		at.Return = l.line
 		recordedOrder.end(recordedOrder.open[op.Process], &at)
 		delete(recordedOrder.open, op.Process)

@@ -94,7 +94,7 @@ func TestLiveForgets(t *testing.T) {
 	for i := range events {
 		require.NoError(t, live.Take(&events[i]))
 	}
-	require.Less(t, len(live.keys["k"].blocks.values), 100)
+	require.Less(t, live.keys["k"].blocks.values.len(), 100)
 	last := events[len(events)-1]
 	for i, e := range []history.Event{{Type: history.Invoke}, {Type: history.OK, Value: history.Int(7)}} {
 		e.Index, e.Time, e.Process, e.F, e.Key = last.Index+1+int64(i), last.Time+1+at(i), 3, history.Read, "k"
@@ -126,7 +126,7 @@ func TestLiveBoundsUnknownOutcomes(t *testing.T) {
 		both(i, history.Info, history.Write, history.Int(2*i), history.Int(2*i))
 		both(lost+i, history.Info, history.CAS, history.Pair{int64(2 * i), int64(2*i + 1)}, nil)
 	}
-	require.Less(t, len(live.keys["k"].blocks.values), 10)
+	require.Less(t, live.keys["k"].blocks.values.len(), 10)
 	read := func(value history.Int) {
 		both(5000, history.OK, history.Read, nil, value)
 		live.Settle()

@@ -74,7 +74,15 @@ type succeeded struct {
 
 // successes collects the successful reads or, if reads is false, the successful writes.
 func successes(ops []history.Op, reads bool) (s succeeded) {
-	for _, op := range ops {
+	count := 0
+	for i := range ops {
+		if ops[i].Outcome == history.OK && ops[i].F.Changes() != reads {
+			count++
+		}
+	}
+	s.ops = make([]success, 0, count)
+	for i := range ops {
+		op := &ops[i]
 		if op.F.Changes() == reads {
 			continue
 		}

@@ -174,8 +174,7 @@ func lostWrites(e record.Evidence) (lost []loss) {
 		var reads, writes []*history.Op
 		written := map[history.Value]time.Duration{nil: hist.Earliest} // by when; nil is the absent key
 		lastRead := map[history.Value]time.Duration{}
-		for i := range key.Ops {
-			op := &key.Ops[i]
+		for _, op := range key.Ops {
 			_, value := hist.Arguments(op)
 			switch {
 			case op.Outcome == history.Fail:

@@ -2,6 +2,7 @@ package stats
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"strings"
 	"sync"
@@ -56,9 +57,9 @@ func Summarise(evidence record.Evidence) Stats {
 	return stats
 }
 
-// Outages returns the periods within a span between completions of operations of one type that succeeded.
-func Outages(ops []history.Op, kind history.F, within record.Span) (all []record.Span) {
-	var ends []time.Duration
+// Outages yields the periods within a span between completions of operations of one type that succeeded.
+func Outages(ops []history.Op, kind history.F, within record.Span) iter.Seq[record.Span] {
+	ends := make([]time.Duration, 0, len(ops)+1)
 	for i := range ops {
 		op := &ops[i]
 		if op.Return > within.From && op.Return < within.To &&
@@ -68,19 +69,22 @@ func Outages(ops []history.Op, kind history.F, within record.Span) (all []record
 		}
 	}
 	slices.Sort(ends)
-	previous := within.From
-	for _, end := range append(ends, within.To) {
-		all = append(all, record.Span{From: previous, To: end})
-		previous = end
+	return func(yield func(record.Span) bool) {
+		previous := within.From
+		for _, end := range append(ends, within.To) {
+			if !yield(record.Span{From: previous, To: end}) {
+				return
+			}
+			previous = end
+		}
 	}
-	return all
 }
 
 // LongestOutage returns the longest period within a span without a successful operation, or the first of several
 // equally long ones.
 func LongestOutage(ops []history.Op, within record.Span) record.Span {
 	longest := record.Span{From: within.From, To: within.From}
-	for _, gap := range Outages(ops, hist.AnyKind, within) {
+	for gap := range Outages(ops, hist.AnyKind, within) {
 		if gap.Length() > longest.Length() {
 			longest = gap
 		}

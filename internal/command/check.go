@@ -114,6 +114,7 @@ coup infers the model of each object from its operations, unless --model names o
 			defer release()
 			t.Step(runner.Step{Name: "check", State: runner.StepBegan})
 			begun := time.Now()
+			cli.ConserveMemory(dir)
 			checked, err := report.Check(stopCtx, dir)
 			if _, ok := errors.AsType[*rundir.UnwrittenError](err); err != nil && !ok {
 				t.Step(runner.Step{Name: "check", State: runner.StepFailed, Took: time.Since(begun)})

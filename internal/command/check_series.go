@@ -91,6 +91,7 @@ func checkCell(ctx context.Context, dir string) (outcome.Outcome, error) {
 }
 
 func checkRun(ctx context.Context, dir string) (checker.Report, error) {
+	cli.ConserveMemory(dir)
 	checked, err := report.Check(ctx, dir)
 	return checked, unlessUnwritten(err)
 }

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -114,10 +115,10 @@ func TestTextOfUsersStaysText(t *testing.T) {
 	printRuns(shown, runs)
 	info, evidence, err := judge.Load(dir)
 	require.NoError(t, err)
-	lines, untimed, err := rundir.Logs(dir, info, 0, time.Minute)
+	lines, _, err := rundir.Logs(dir, info, 0, time.Minute)
 	require.NoError(t, err)
 	require.NotEmpty(t, lines)
-	printLogs(shown, lines, report.EventLines(evidence, 0, time.Minute, true), nil, false, untimed)
+	printLogs(shown, slices.Values(append(lines, report.EventLines(evidence, 0, time.Minute, true)...)), nil, false)
 	rows, err := archive.Compare(runs[:1], runs[1:])
 	require.NoError(t, err)
 	printComparisonTable(shown, [2][]archive.Run{runs[:1], runs[1:]}, [2][]archive.Run{}, rows)

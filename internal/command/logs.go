@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"os"
 	"slices"
 	"strconv"
@@ -52,25 +53,11 @@ a JSON record as its time, level, message and fields. For the raw text, pipe the
 			if err != nil {
 				return cli.Usage(err)
 			}
-			info, evidence, err := judge.Load(dir)
-			if err != nil {
-				return err
+			var period *record.Span
+			if cmd.Flags().Changed("at") {
+				period = &record.Span{From: middle - around, To: middle + around}
 			}
-			from, to := middle-around, middle+around
-			if !cmd.Flags().Changed("at") {
-				from = min(0, info.Started.Sub(info.LogClock()))
-				to = record.Never
-			}
-			lines, untimed, err := rundir.Logs(dir, info, from, to)
-			if err != nil {
-				return err
-			}
-			if err := knownNodes(args[1:], info, lines); err != nil {
-				return cli.Usage(err)
-			}
-			events := report.EventLines(evidence, from, to, cmd.Flags().Changed("at"))
-			printLogs(a.terminal(os.Stdout), lines, events, args[1:], only, untimed)
-			return nil
+			return a.showLogs(dir, period, args[1:], only)
 		},
 	}
 	cmd.Flags().StringVar(&results, "results", runner.Defaults().Results, "directory that holds runs")
@@ -79,6 +66,31 @@ a JSON record as its time, level, message and fields. For the raw text, pipe the
 	cmd.Flags().DurationVar(&around, "around", 500*time.Millisecond, "how much to show before and after --at")
 	cmd.Flags().BoolVar(&only, "only", false, "show only the named nodes")
 	return cmd
+}
+
+// showLogs prints the logs of the run in dir during a period, with its operations. nil means the whole run, without them.
+func (a *app) showLogs(dir string, period *record.Span, marked []string, only bool) error {
+	info, evidence, err := judge.LoadEvents(dir, period)
+	if err != nil {
+		return err
+	}
+	logs, err := rundir.OpenLogs(dir, info)
+	if err != nil {
+		return err
+	}
+	defer logs.Close()
+	if err := knownNodes(marked, slices.Concat(info.Check.Members, logs.Nodes())); err != nil {
+		return cli.Usage(err)
+	}
+	shown := cmp.Or(period, &record.Span{From: min(0, info.Started.Sub(info.LogClock())), To: record.Never})
+	events := report.EventLines(evidence, shown.From, shown.To, period != nil)
+	t := a.terminal(os.Stdout)
+	printLogs(t, logs.Lines(shown.From, shown.To, events), marked, only)
+	if len(logs.Untimed) > 0 {
+		t.Wrapf("%s", "The logs of "+strings.Join(logs.Untimed, ", ")+
+			" have no recognizable timestamps. See nodes/ in the run directory.")
+	}
+	return logs.Err
 }
 
 // parseRunTime parses a time relative to the start of a run. A number without a unit means seconds.
@@ -96,11 +108,7 @@ func parseRunTime(text string) (time.Duration, error) {
 	return d, nil
 }
 
-func knownNodes(named []string, info rundir.Info, lines []rundir.Line) error {
-	known := slices.Clone(info.Check.Members)
-	for _, l := range lines {
-		known = append(known, l.Node)
-	}
+func knownNodes(named, known []string) error {
 	slices.Sort(known)
 	known = slices.Compact(known)
 	for _, name := range named {
@@ -111,11 +119,13 @@ func knownNodes(named []string, info rundir.Info, lines []rundir.Line) error {
 	return nil
 }
 
-// printLogs prints the lines in time order.
-func printLogs(t *terminal.Terminal, logged, events []rundir.Line, marked []string, only bool, untimed []string) {
-	all := slices.Concat(logged, events)
-	slices.SortStableFunc(all, func(a, b rundir.Line) int { return cmp.Compare(a.At, b.At) })
-	for _, l := range all {
+// printLogs prints lines as they are read.
+func printLogs(t *terminal.Terminal, lines iter.Seq[rundir.Line], marked []string, only bool) {
+	const batchBytes = 32 << 10
+	var batch strings.Builder
+	empty := true
+	for l := range lines {
+		empty = false
 		mark, color := " ", terminal.Style("")
 		switch {
 		case l.Node == "fault":
@@ -137,13 +147,14 @@ func printLogs(t *terminal.Terminal, logged, events []rundir.Line, marked []stri
 		if color != "" {
 			text = t.Paint(color, text)
 		}
-		t.Printf("%s\n", text)
+		batch.WriteString(text + "\n")
+		if batch.Len() >= batchBytes {
+			t.Printf("%s", batch.String())
+			batch.Reset()
+		}
 	}
-	if len(all) == 0 {
-		t.Printf("nothing was logged in that period\n")
+	if empty {
+		batch.WriteString("nothing was logged in that period\n")
 	}
-	if len(untimed) > 0 {
-		t.Wrapf("%s", "The logs of "+strings.Join(untimed, ", ")+
-			" have no recognizable timestamps. See nodes/ in the run directory.")
-	}
+	t.Printf("%s", batch.String())
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,7 +16,7 @@ func TestOnlyATerminalGetsReadableLogRecords(t *testing.T) {
 	for live, want := range map[bool]string{true: "WARN no leader  term=7", false: record} {
 		var screen strings.Builder
 		shown := &terminal.Terminal{Out: &screen, Live: live, Width: func() int { return 80 }}
-		printLogs(shown, []rundir.Line{{Node: "n1", Text: record}}, nil, nil, false, nil)
+		printLogs(shown, slices.Values([]rundir.Line{{Node: "n1", Text: record}}), nil, false)
 		require.Contains(t, screen.String(), want)
 	}
 }

@@ -22,6 +22,10 @@ type ActionLogCheck func(dir string, clock time.Time, events []nemesis.Event, me
 // function.
 var ActionLogs = func() ActionLogCheck { return nil }
 
+func skipActionLogs(string, time.Time, []nemesis.Event, []string, []record.Observation) (*record.Finding, error) {
+	return nil, nil
+}
+
 // Load reads the run in dir, and returns the input of its checkers. Its errors are those of rundir.Read.
 func Load(dir string) (rundir.Info, record.Evidence, error) {
 	r, err := rundir.Read(dir)
@@ -30,6 +34,16 @@ func Load(dir string) (rundir.Info, record.Evidence, error) {
 	}
 	judgeImages(context.Background(), &r)
 	return r.Info, evidenceOf(r, nil), nil
+}
+
+// LoadEvents is like [Load], but reads only as much as rundir.ReadEvents. The evidence says what happened, and must not
+// be checked.
+func LoadEvents(dir string, period *record.Span) (rundir.Info, record.Evidence, error) {
+	r, err := rundir.ReadEvents(dir, period)
+	if err != nil {
+		return rundir.Info{}, record.Evidence{}, err
+	}
+	return r.Info, evidenceOf(r, skipActionLogs), nil
 }
 
 // evidenceOf judges the setup, the proofs of the faults and the incidents of a record. actions may be nil.

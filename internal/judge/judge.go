@@ -12,7 +12,6 @@ import (
 	"coup/checker/record"
 	"coup/internal/judge/actions"
 	"coup/internal/results/rundir"
-	"coup/nemesis"
 )
 
 // Options adjust how much work [Verdict] does. The requirements of a run are part of its record.
@@ -86,10 +85,7 @@ func IfStopped(ctx context.Context, dir string, now time.Duration,
 	r.Info.Timeline.End = now
 	r.Info.Timeline.Interrupted = true
 	r.Info.Check.ActionLogs = false
-	none := func(string, time.Time, []nemesis.Event, []string, []record.Observation) (*record.Finding, error) {
-		return nil, nil
-	}
-	return Verdict(ctx, r, Options{Quick: true, actions: none}).Report, nil
+	return Verdict(ctx, r, Options{Quick: true, actions: skipActionLogs}).Report, nil
 }
 
 // Follow returns a function that is like [Diagnose] for one run in progress, but reads each action of the nodes only

@@ -163,28 +163,43 @@ type KeyOps struct {
 	Ops []history.Op
 }
 
-// ByKey groups operations by key, in order of each key's first use.
-func ByKey(ops []history.Op) []KeyOps {
-	var keys []KeyOps
+// ByKey groups copies of operations by key, in order of each key's first use.
+func ByKey(ops []history.Op) (keys []KeyOps) {
+	for _, key := range IndexByKey(ops) {
+		keys = append(keys, KeyOps{key.Key, key.Copy()})
+	}
+	return keys
+}
+
+// A KeyIndex points to the operations on one key.
+type KeyIndex struct {
+	Key string
+	Ops []*history.Op
+}
+
+// Copy returns copies of the operations.
+func (k KeyIndex) Copy() []history.Op { return k.AppendTo(make([]history.Op, 0, len(k.Ops))) }
+
+// AppendTo appends copies of the operations to a list.
+func (k KeyIndex) AppendTo(ops []history.Op) []history.Op {
+	ops = slices.Grow(ops, len(k.Ops))
+	for _, op := range k.Ops {
+		ops = append(ops, *op)
+	}
+	return ops
+}
+
+// IndexByKey is like [ByKey], but does not copy the operations.
+func IndexByKey(ops []history.Op) (keys []KeyIndex) {
 	at := make(map[string]int)
-	key := make([]int32, len(ops)) // index in keys for each operation
-	var count []int
 	for i := range ops {
 		k, known := at[ops[i].Key]
 		if !known {
 			k = len(keys)
 			at[ops[i].Key] = k
-			keys, count = append(keys, KeyOps{Key: ops[i].Key}), append(count, 0)
+			keys = append(keys, KeyIndex{Key: ops[i].Key})
 		}
-		key[i] = int32(k)
-		count[k]++
-	}
-	for i := range ops {
-		of := &keys[key[i]]
-		if of.Ops == nil {
-			of.Ops = make([]history.Op, 0, count[key[i]])
-		}
-		of.Ops = append(of.Ops, ops[i])
+		keys[k].Ops = append(keys[k].Ops, &ops[i])
 	}
 	return keys
 }

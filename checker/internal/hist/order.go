@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"slices"
+	"sort"
 	"time"
 
 	"coup/history"
@@ -147,4 +148,15 @@ func WithDistinctTimes(ops []history.Op) []history.Op {
 		}
 	}
 	return lined
+}
+
+// InvokedUntil returns the operations that were invoked at or before a time. ops must be in order of invocation.
+func InvokedUntil(ops []history.Op, to time.Duration) []history.Op {
+	return ops[:sort.Search(len(ops), func(i int) bool { return ops[i].Invoke > to })]
+}
+
+// InvokedBetween is like [InvokedUntil], but omits those that were invoked before from.
+func InvokedBetween(ops []history.Op, from, to time.Duration) []history.Op {
+	ops = InvokedUntil(ops, to)
+	return ops[sort.Search(len(ops), func(i int) bool { return ops[i].Invoke >= from }):]
 }

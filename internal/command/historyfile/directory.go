@@ -55,6 +55,7 @@ func CheckAll(ctx context.Context, dir string, options checker.Options, checkSer
 				rest.addSeries(path)
 				return nil
 			}
+			cli.ConserveMemory(path)
 			checked, err := report.Check(ctx, path)
 			if _, lacking := errors.AsType[*rundir.ProgramError](err); lacking {
 				rest.Unchecked = append(rest.Unchecked, terminal.RelativePath(path)+": "+err.Error())

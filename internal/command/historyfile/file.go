@@ -18,6 +18,7 @@ import (
 	"coup/history"
 	"coup/internal/command/cli"
 	"coup/internal/judge"
+	"coup/internal/results/migrate"
 )
 
 // extension returns the extension of a file in lower case, ignoring a final ".gz".
@@ -65,6 +66,7 @@ func (h *File) scan(handleBatch func([]history.Event) error) error {
 				values.Argument(e.Value)
 				continue
 			}
+			migrate.Event(e)
 			value, held := e.Value, e.Held
 			if values.Result(e); (e.Value != value || e.Held != held) && h.writesStrings() {
 				e.Value, e.Held = value, held

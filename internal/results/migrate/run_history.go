@@ -14,10 +14,23 @@ func (r Run) Operations(ops []history.Op) {
 	}
 	for i := range ops {
 		op := &ops[i]
-		if why, is := strings.CutPrefix(op.Error, history.ErrorImpossible); is && op.SQL != "" && op.Findings == "" {
-			op.Findings = readFindings(strings.TrimLeft(why, ": ")).Encode(strings.Clone)
-		}
+		op.Findings = findingsOf(op.Findings, op.SQL, op.Error)
 	}
+}
+
+// Event converts an event of a history file without a run, whose version is unknown.
+func Event(e *history.Event) { e.Findings = findingsOf(e.Findings, e.SQL, e.Error) }
+
+// findingsOf returns today's value of history.Event.Findings, given the stored fields.
+func findingsOf(findings, sql, failure string) string {
+	if findings != "" || sql == "" {
+		return findings
+	}
+	why, impossible := strings.CutPrefix(failure, history.ErrorImpossible)
+	if !impossible {
+		return ""
+	}
+	return readFindings(strings.TrimLeft(why, ": ")).Encode(strings.Clone)
 }
 
 // readFindings reads the findings in the error of a SQL operation, which is all that releases before 0.7.0 stored.

@@ -48,11 +48,11 @@ func (r *Record) readImageHistories() {
 			if trial.Data == nil {
 				continue
 			}
-			events, torn, err := history.ReadFile(filepath.Join(r.Dir, filepath.Base(trial.Data.File)))
-			if ops, malformed := history.Ops(events); torn || err != nil || malformed != nil {
+			recorded, err := history.ReadOps(filepath.Join(r.Dir, filepath.Base(trial.Data.File)))
+			if recorded.Torn || err != nil {
 				r.Damage = append(r.Damage, fmt.Sprintf("%s is missing or damaged.", trial.Data.File))
 			} else {
-				r.ImageHistories[trial.Data.File] = ops
+				r.ImageHistories[trial.Data.File] = recorded.Ops
 			}
 		}
 	}

@@ -1,10 +1,9 @@
 package rundir
 
 import (
-	"cmp"
-	"errors"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -29,44 +28,46 @@ type Line struct {
 
 // Logs returns the lines that a run's nodes logged between two times, in time order. untimed is as in [EachLine].
 func Logs(dir string, info Info, from, to time.Duration) (lines []Line, untimed []string, err error) {
-	untimed, err = EachLine(dir, info, func(l Line) {
-		if l.At >= from && l.At <= to {
-			lines = append(lines, l)
-		}
-	})
-	slices.SortStableFunc(lines, func(a, b Line) int { return cmp.Compare(a.At, b.At) })
-	return lines, untimed, err
+	logs, err := OpenLogs(dir, info)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer logs.Close()
+	lines = slices.Collect(logs.Lines(from, to, nil))
+	return lines, logs.Untimed, logs.Err
 }
 
 // EachLine calls visit for each line in the streams of a run's nodes. A log that is in no stream is dated by its own
 // timestamps. untimed lists the nodes with such a log that has none.
 func EachLine(dir string, info Info, visit func(Line)) (untimed []string, err error) {
-	root, err := os.OpenRoot(LogsDir(dir))
+	logs, err := OpenLogs(dir, info)
 	if err != nil {
 		return nil, err
 	}
-	defer root.Close()
-	clock := info.LogClock()
-	for _, name := range nodelog.Logs(root.FS()) {
-		node, _ := nodelog.Owner(name)
-		if nodelog.IsStream(name) {
-			err = errors.Join(err, nodelog.Read(root.FS(), name, 0, func(e nodelog.Entry) bool {
-				if e.Text != nodelog.Watched {
-					visit(Line{e.At.Sub(clock), node, shown(e.Text), e.Start, logFile(e.Source)})
-				}
-				return true
-			}))
-			continue
+	defer logs.Close()
+	for _, name := range logs.names {
+		for l := range logs.linesOf(name, math.MinInt64, math.MaxInt64) {
+			visit(l)
 		}
-		err = errors.Join(err, readRegular(root, name, func(log io.Reader) error {
-			timed, err := readStamped(log, clock, Line{Node: node, File: logFile(nodelog.Source(name))}, visit)
-			if !timed && !slices.Contains(untimed, node) {
-				untimed = append(untimed, node)
-			}
-			return err
-		}))
 	}
-	return untimed, err
+	return logs.Untimed, logs.Err
+}
+
+// readLog passes the lines of a log to visit with their raw text, until that returns false. timed is as in [ReadLog].
+func readLog(root *os.Root, name string, clock time.Time, visit func(Line) bool) (timed bool, err error) {
+	node, _ := nodelog.Owner(name)
+	if nodelog.IsStream(name) {
+		return true, nodelog.Read(root.FS(), name, 0, func(e nodelog.Entry) bool {
+			return e.Text == nodelog.Watched || visit(Line{e.At.Sub(clock), node, e.Text, e.Start, logFile(e.Source)})
+		})
+	}
+	timed, more := true, true
+	err = readRegular(root, name, func(log io.Reader) (err error) {
+		first := Line{Node: node, File: logFile(nodelog.Source(name))}
+		timed, err = readStamped(log, clock, first, func(l Line) { more = more && visit(l) })
+		return err
+	})
+	return timed, err
 }
 
 // shown returns the text of a line as people read and search it.
@@ -128,6 +129,7 @@ func ReadLog(log io.Reader, clock time.Time, node string, from, to time.Duration
 	err error) {
 	timed, err = readStamped(log, clock, Line{Node: node}, func(l Line) {
 		if l.At >= from && l.At <= to {
+			l.Text = shown(l.Text)
 			lines = append(lines, l)
 		}
 	})
@@ -144,7 +146,7 @@ func readStamped(log io.Reader, clock time.Time, line Line, visit func(Line)) (t
 			timed = true
 		}
 		if timed {
-			line.Text = shown(text)
+			line.Text = text
 			visit(line)
 		}
 	})

@@ -2,7 +2,6 @@ package rundir
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -43,33 +42,53 @@ func Read(dir string) (Record, error) {
 	return read(dir, info), nil
 }
 
+// ReadEvents is like [Read], for a record that is not to be judged. It has only the operations that were invoked in a
+// period, and none if that is nil.
+func ReadEvents(dir string, period *record.Span) (Record, error) {
+	info, err := LoadInfo(dir)
+	if err != nil {
+		return Record{}, err
+	}
+	r := Record{Dir: dir, Info: info}
+	if period != nil {
+		recorded, _ := history.ReadOpsBetween(filepath.Join(dir, FileHistory), period.From, period.To) // a check reports damage
+		r.Ops = recorded.Ops
+	}
+	r.readBesideHistory()
+	return r, nil
+}
+
 func read(dir string, info Info) Record {
 	r := Record{Dir: dir, Info: info, UnderWay: info.Ended == nil && UnderWay(dir)}
-	events, torn, err := LoadEvents(dir)
-	ops, malformed := history.Ops(events)
-	r.Ops = ops
-	r.noteDamage(FileHistory, torn, len(events), errors.Join(err, inFile(malformed, filepath.Join(dir, FileHistory))))
-	if len(events) > 0 && events[0].Untimed {
+	recorded, err := history.ReadOps(filepath.Join(dir, FileHistory))
+	r.Ops = recorded.Ops
+	r.noteDamage(FileHistory, recorded.Torn, recorded.Events, err)
+	if recorded.Untimed {
 		r.Corruption = append(r.Corruption, fmt.Errorf("the faults have times, but the events in %s do not", FileHistory))
 	}
-	stored := migrate.OpenRun(dir, info.RecordVersion)
-	stored.Operations(r.Ops)
-	r.Faults = readPart[nemesis.Event](&r, FileFaults)
-	stored.Faults(r.Faults)
-	r.Observations = migrate.Observations(readPart[migrate.Observation](&r, FileObservations))
-	if info.Lines[FileLooks] > 0 || isThere(filepath.Join(dir, FileLooks)) {
-		r.Looks = readPart[record.Look](&r, FileLooks)
-	}
-	if stored.HasIncidents() {
-		r.Incidents = readPart[record.Incident](&r, FileIncidents)
-		stored.Incidents(r.Incidents)
-		if info.Ended == nil && !r.UnderWay {
-			r.searchRest()
-		}
+	r.readBesideHistory()
+	if migrate.OpenRun(dir, info.RecordVersion).HasIncidents() && info.Ended == nil && !r.UnderWay {
+		r.searchRest()
 	}
 	r.readImageHistories()
 	r.Changed = changed(dir, info)
 	return r
+}
+
+// readBesideHistory reads what happened to the nodes, and converts it and the operations to today's form.
+func (r *Record) readBesideHistory() {
+	stored := migrate.OpenRun(r.Dir, r.Info.RecordVersion)
+	stored.Operations(r.Ops)
+	r.Faults = readPart[nemesis.Event](r, FileFaults)
+	stored.Faults(r.Faults)
+	r.Observations = migrate.Observations(readPart[migrate.Observation](r, FileObservations))
+	if r.Info.Lines[FileLooks] > 0 || isThere(filepath.Join(r.Dir, FileLooks)) {
+		r.Looks = readPart[record.Look](r, FileLooks)
+	}
+	if stored.HasIncidents() {
+		r.Incidents = readPart[record.Incident](r, FileIncidents)
+		stored.Incidents(r.Incidents)
+	}
 }
 
 // readPart reads one file of a record, and notes its damage there.
@@ -143,14 +162,6 @@ func LoadSeries(dir string) (info Info, err error) {
 	}
 	err = migrate.DecodeRunInfo(path, text, &info)
 	return info, err
-}
-
-// inFile adds the file's path to a *history.FormatError.
-func inFile(err error, path string) error {
-	if format, ok := errors.AsType[*history.FormatError](err); ok {
-		format.Path = path
-	}
-	return err
 }
 
 // ReadLines reads a file with one JSON value per line. It skips an unterminated last line, and reports that in torn.

@@ -148,36 +148,10 @@ func (s *sharedStore) run(t *testing.T, faults string, duration time.Duration,
 const quickDefault = "default,-torn-write,-fail-fsync,-fail-write,-full-disk,-slow-fsync,-kill-all-syncing," +
 	"-kill-all-stalled,-stall-leader,-stall-point"
 
-// scriptInterval is the time that each combination of a script gets.
-const scriptInterval = 12 * time.Second
-
-// combinations returns a script with one combination for each set of conditions. The seed selects their variants.
-func combinations(seed uint64, sets ...string) (script []nemesis.Planned) {
-	for i, set := range sets {
-		at := 3*time.Second + time.Duration(i)*scriptInterval
-		script = append(script, nemesis.Planned{ID: i + 1, Seed: seed, Fault: nemesis.CombinationFault, Conditions: set,
-			At: at, HealAt: at + time.Second})
-	}
-	return script
-}
-
-// The step is from a round of a default run: a follower misses two snapshots, and restarts before it is reconnected.
-func TestARoundOfTheDefaultRunShowsABugThatNeedsThreeConditions(t *testing.T) {
-	script := combinations(1, "")
-	script[0].Round = &nemesis.Round{Steps: []nemesis.Step{{Actor: "lag", Kind: nemesis.StepPartition, Rank: 1,
-		Hold: 4 * time.Second, Writes: 1168, Audit: true, Restart: true, Seed: 41901531}}}
-
-	done := (&sharedStore{snapshotEvery: 60, seedsItself: true}).run(t, quickDefault, 20*time.Second, script...)
-	require.Equal(t, record.Violation, done.Verdict, "%v", done.Reasons)
-
-	done = (&sharedStore{snapshotEvery: 60}).run(t, quickDefault, 20*time.Second, script...)
-	require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
-}
-
-func TestTheDefaultRunNoticesSnapshotsAndAimsAtNoConditions(t *testing.T) {
+func TestTheDefaultRunNoticesSnapshotsAndCountsItsEpisodes(t *testing.T) {
 	done := (&sharedStore{snapshotEvery: 60}).run(t, quickDefault, 40*time.Second)
 	require.Equal(t, new(true), done.Scope.Snapshots)
-	require.Nil(t, done.Scope.Combinations)
+	require.Positive(t, done.Scope.Combinations.Episodes)
 }
 
 // The default schedule reacts to the order of goroutines, so one of its runs may miss the bug whatever the seed is.
@@ -194,31 +168,22 @@ func TestTheDefaultRunFindsABugThatNeedsThreeConditions(t *testing.T) {
 	t.Fatal("no run found the bug")
 }
 
-func TestASuspectNamesTheConditionsOfACombination(t *testing.T) {
-	// In this variant, the lagging node misses two snapshots, and restarts once.
-	script := combinations(1, "lagging+restarted+snapshotted")
-	done := (&sharedStore{snapshotEvery: 60, seedsItself: true}).run(t, quickDefault, 20*time.Second, script...)
+// The entry is from a default run: a follower misses two snapshots, and restarts before it is reconnected.
+func TestARecordedEpisodeShowsABugThatNeedsThreeConditions(t *testing.T) {
+	entry := nemesis.Planned{ID: 1, Seed: 1, Fault: nemesis.CombinationFault, At: 3 * time.Second, HealAt: 4 * time.Second,
+		Script: "isolate follower as victim; load burst; wait until 1168 writes within 4s; crash victim; start victim; " +
+			"after 400ms: heal victim; wait until all caught up within 1.5s"}
+
+	done := (&sharedStore{snapshotEvery: 60, seedsItself: true}).run(t, quickDefault, 20*time.Second, entry)
 	require.Equal(t, record.Violation, done.Verdict, "%v", done.Reasons)
-	require.Regexp(t, `in combination\).* was partitioned .* had just restarted.* had made a snapshot`,
-		done.Failures[0].Suspects[0].Text)
+	require.Contains(t, done.Failures[0].Suspects[0].Text, "in combination")
+
+	done = (&sharedStore{snapshotEvery: 60}).run(t, quickDefault, 20*time.Second, entry)
+	require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
 }
 
-// The tests of package schedule show that a run chooses such sets by itself.
-func TestCombinationsReachEveryTripleOfACorrectStore(t *testing.T) {
-	script := combinations(1, "lagging+restarted+snapshotted", "lagging+restarted+held-request",
-		"lagging+snapshotted+held-request", "restarted+snapshotted+held-request")
-	done := (&sharedStore{snapshotEvery: 60}).run(t, quickDefault+",combination", 5*scriptInterval, script...)
+func TestRandomScriptsPassACorrectStore(t *testing.T) {
+	done := (&sharedStore{snapshotEvery: 60}).run(t, nemesis.CombinationFault, 40*time.Second)
 	require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
-	require.Equal(t, []string{"lagging", "restarted", "snapshotted", "held-request"}, done.Scope.Combinations.Conditions)
-	require.Len(t, done.Scope.Combinations.Reached, 6+4)
-}
-
-func TestANamedCombinationNeedsAllOfItsConditions(t *testing.T) {
-	done := (&sharedStore{seedsItself: true}).run(t, "combination=lagging+restarted+snapshotted", 20*time.Second)
-	require.Equal(t, record.Inconclusive, done.Verdict)
-	require.Contains(t, fmt.Sprint(done.Reasons), "observed only lagging+restarted")
-	require.Equal(t, []string{"lagging+restarted"}, slices.Collect(maps.Keys(done.Scope.Combinations.Reached)))
-
-	done = (&sharedStore{}).run(t, "combination=lagging+restarted", 20*time.Second)
-	require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
+	require.Greater(t, done.Scope.Combinations.Episodes, 1)
 }

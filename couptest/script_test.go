@@ -31,6 +31,16 @@ func TestAScriptRequiresProgressBeforeItHeals(t *testing.T) {
 	require.Contains(t, fmt.Sprint(done.Reasons), "A connected majority acknowledged no write")
 }
 
+// The last step would bring back the former leader, and with it a quorum.
+func TestNoStepCuresAStuckCluster(t *testing.T) {
+	const faults = "script=isolate follower as lagging; wait 500ms; isolate leader; heal lagging; after 5s: heal"
+	done := new(electingStore).run(t, faults)
+	require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
+
+	done = (&electingStore{returnedNodeAbstains: true}).run(t, faults)
+	require.Equal(t, record.Unavailable, done.Verdict, "%v", done.Reasons)
+}
+
 func TestWhatAScriptLeavesInPlaceIsHealed(t *testing.T) {
 	const faults = "script=pause follower as slow; drop from leader to others; wait 200ms; resume slow; heal; " +
 		"hold leader; wait 300ms; release; stop clients; pause n1+n2; cut n3 from n1; crash n3; wait 300ms"

@@ -299,22 +299,15 @@ func (f Fault) changed(change func(*CrashFault)) Fault {
 
 // WithCoverage returns the fault that counts crash points in, and chooses them by, the coverage of a run.
 func (f Fault) WithCoverage(coverage *crashpoint.Coverage) Fault {
-	if f.Combines() {
-		options := *f.combination
-		options.coverage = coverage
-		f.combination = &options
-	}
+	f = f.playing(func(p *scriptPlayer) { p.coverage = coverage })
 	return f.changed(func(c *CrashFault) { c.Coverage = coverage })
 }
 
 // As returns the fault that replays a recorded entry of a schedule. That differs from f only for the
 // search, whose choices depend on its coverage and not only on the seed.
 func (f Fault) As(p Planned) Fault {
-	if f.Combines() {
-		return f.combining(p)
-	}
-	if f.script != nil {
-		return f.playing(p)
+	if s := p.Steps(); len(s.Steps) > 0 {
+		return f.playing(func(player *scriptPlayer) { player.script = s })
 	}
 	if p.CrashHits == nil || p.CrashHits.Install == nil {
 		return f

@@ -24,9 +24,12 @@ func (f Fault) inDefault() bool {
 // Adaptive reports whether the selection includes the group Default.
 func (s Selection) Adaptive() bool { return s.adaptive }
 
-// OnlySearches reports whether the only selected fault is the crash point search of a running cluster. Its coverage
-// grows with the number of hits, so the adaptive schedule suits it better than a fixed interval.
+// OnlySearches reports whether the only selected fault is [CombinationFault], or the crash point search of a running
+// cluster. Their coverage grows with the number of tries, so the adaptive schedule suits them better than an interval.
 func (s Selection) OnlySearches() bool {
+	if len(s.faults) == 1 && s.faults[0].Combines() {
+		return true
+	}
 	if len(s.faults) != 1 || s.faults[0].Name != CrashPointSearch || s.faults[0].custom {
 		return false
 	}

@@ -8,7 +8,6 @@ import (
 
 	"coup/cluster"
 	"coup/internal/faultspec"
-	"coup/nemesis/script"
 )
 
 // A Fault describes one way to break a cluster: how to inject it, what it needs, and how it is documented.
@@ -79,8 +78,7 @@ type Fault struct {
 	maintenance *Maintenance // nil unless it performs a maintenance operation
 	scenario    Scenario
 
-	combination *combinationOptions // see Combines
-	script      *script.Script      // see Script
+	player *scriptPlayer // see RecordsActions
 }
 
 // Value describes the parameter of a fault, as in --faults loss=20%. The zero Value means that there is no parameter.

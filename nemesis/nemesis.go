@@ -117,7 +117,7 @@ type Outcome struct {
 	RollbackExit *cluster.Death `json:"rollback_exit,omitempty"`
 	// Maintenance lists the calls of a maintenance operation that have returned; on healing, the remaining ones.
 	Maintenance []MaintenanceCall `json:"maintenance,omitempty"`
-	// Combination holds the conditions that were requested and, on healing, those that were observed.
+	// Combination holds the script that the fault plays and, on healing, its actions.
 	Combination *Combination `json:"combination,omitempty"`
 	// Shown is the output of a custom fault's proof command.
 	Shown *Shown `json:"shown,omitempty"`

@@ -7,7 +7,6 @@ import (
 
 	"coup/cluster"
 	"coup/internal/faultspec"
-	"coup/nemesis/script"
 )
 
 // These faults are also used as parts of other faults and recipes.
@@ -182,7 +181,7 @@ var faults = []Fault{
 		Summary: "kill a node, remove it and wipe its disk; it rejoins later under the same name"}),
 	changing(removeAndReadd, true, Fault{Name: "readd", Role: Role{RoleFollower, "removed"}, Minimum: 3,
 		Summary: "repeatedly remove a follower and add it back with its data"}),
-	concurrentReconfig, changeRoles, combinationOptions{}.fault(), scriptFault(script.Script{}),
+	concurrentReconfig, changeRoles, scriptPlayer{generates: true}.fault(), scriptPlayer{}.fault(),
 
 	deletePod, evictPod, partitionControlPlane, isolatePod, killOperator,
 }

@@ -246,6 +246,7 @@ func (s *roleStore) Cut(ctx context.Context, links []cluster.Link) error {
 
 // Watch implements nemesis.Watcher.
 func (s *roleStore) Watch() nemesis.Watch {
+	s.Leaders(s.t.Context()) // holds an election if one is due
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Since(s.began)
@@ -274,12 +275,13 @@ func (s *roleStore) Flood(_ context.Context, node string) int {
 }
 
 // FloodBytes implements liveness.Writer.
-func (s *roleStore) FloodBytes(_ context.Context, node string) {
+func (s *roleStore) FloodBytes(_ context.Context, node string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.hasQuorum(node) {
 		s.uncommitted++
 	}
+	return 1
 }
 
 // Fill implements liveness.Writer.

@@ -23,11 +23,7 @@ type Planned struct {
 	HealAt time.Duration `json:"heal_at"`
 	// CrashHits are the crash points of a recorded fault; see Fault.As.
 	CrashHits *CrashHits `json:"crash_hits,omitempty"`
-	// Conditions are those of a combination; see ConditionSet.String. If it is empty, the fault chooses them.
-	Conditions string `json:"conditions,omitempty"`
-	// Round is the script of its other actors. With one, empty Conditions mean that there are none.
-	Round *Round `json:"round,omitempty"`
-	// Script replaces the script of a [ScriptFault], unless it is empty; see Steps.
+	// Script, unless empty, is the script that [CombinationFault] or [ScriptFault] plays; see Steps.
 	Script string `json:"script,omitempty"`
 	// Like, unless 0, takes the place of ID in the random choices; see Again.
 	Like int `json:"like,omitempty"`
@@ -53,7 +49,6 @@ func Schedule(events []Event, load, workload time.Duration) ([]Planned, error) {
 			plan = append(plan, Planned{ID: e.ID, Seed: *e.Seed, Fault: e.Fault, At: e.Start - load, HealAt: workload,
 				Follows: e.Follows, Brief: e.Brief, Load: e.Load, Prefer: e.Prefer, Like: e.Like})
 			if e.Combination != nil {
-				plan[len(plan)-1].Conditions, plan[len(plan)-1].Round = e.Combination.Requested, e.Combination.Round
 				plan[len(plan)-1].Script = e.Combination.Script
 			}
 			if e.CrashPoint != nil {
@@ -61,8 +56,8 @@ func Schedule(events []Event, load, workload time.Duration) ([]Planned, error) {
 			}
 		case e.Phase == Heal && known:
 			plan[i].HealAt = e.Start - load
-			if e.Combination != nil && plan[i].Round != nil {
-				plan[i].Round = cmp.Or(e.Combination.Round, new(Round))
+			if e.Combination != nil {
+				plan[i].Script = cmp.Or(e.Combination.Script, plan[i].Script)
 			}
 			if hits := plan[i].CrashHits; hits != nil {
 				hits.Recovery = e.CrashPoint

@@ -27,7 +27,7 @@ func (sp scriptedPartition) on(f Fault) Fault {
 	f.Uses = []Ability{ToCut, toReportLeader, toWait}
 	f.Takes = ClaimEverything
 	f.Proof = stepProof
-	f.Patience = turnTime
+	f.Patience = stepTimeout
 	f.Steps = mustParse(sp.example).Lines()
 	f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) { return sp.install(ctx, s, f.Name) }
 	return f
@@ -53,16 +53,16 @@ func (sp scriptedPartition) install(ctx context.Context, s *Scene, name string) 
 	if err := s.expectProgress(ctx, IDs(s.Cluster)); err != nil {
 		return nil, Skipped(fmt.Errorf("the cluster has not recovered: %w", err))
 	}
-	p := newPlayer(mustParse(text), s, watcher)
+	p := newPlayer(mustParse(text), s, watcher, playOptions{})
 	defer context.AfterFunc(ctx, p.stop)()
 	p.play(ctx)
 	p.startClients()
 	p.proofs.Wait()
-	if len(p.cuts) == 0 {
+	if len(p.network.cuts) == 0 {
 		p.stop()
 		return nil, Skipped(errors.New("it " + p.unfinished))
 	}
-	last := p.cuts[len(p.cuts)-1].RoundAction
+	last := p.network.cuts[len(p.network.cuts)-1].RoundAction
 	outcome := last.Install.Outcome.Unless(p.failure)
 	for _, a := range p.actions[:slices.Index(p.actions, last)] {
 		outcome.LeadUp = append(outcome.LeadUp, *a)

@@ -4,52 +4,92 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"coup/cluster"
 	"coup/internal/faultspec"
+	"coup/nemesis/generator"
 	"coup/nemesis/script"
 )
 
-// ScriptFault is the name of the fault that plays a user's [script.Script].
-const ScriptFault = "script"
+// The faults that play scripts.
+const (
+	ScriptFault      = "script"      // plays a user's script
+	CombinationFault = "combination" // plays a new random script each time
+)
 
 // partitioningSteps are the steps that cut links.
-var partitioningSteps = []script.Form{script.Isolate, script.Partition, script.Cut, script.Drop}
+var partitioningSteps = []script.Form{script.Isolate, script.Partition, script.Cut, script.Drop, script.Elect}
 
-// scriptFault returns the fault that plays s. Its value is the whole script, so a stored run needs no other file.
-func scriptFault(s script.Script) Fault {
-	f := Fault{
-		Name: ScriptFault, Summary: "play a script of faults, again and again",
-		Details: "Whatever the script leaves in place is healed when it ends.",
-		Proof:   "each step is verified like the fault that does the same alone",
-		Class:   ClassOther, OnRequest: true, Minimum: 1, Takes: ClaimEverything, Patience: 2 * time.Minute,
-		Effect: scriptEffect(s), script: &s,
-		Suits: func(c cluster.Cluster) error { return canPlay(s, c) },
-		Do:    func(_ context.Context, scene *Scene) (Installed, Outcome) { return installScript(s, scene) },
+// A scriptPlayer describes [ScriptFault] or [CombinationFault].
+type scriptPlayer struct {
+	playOptions
+	script    script.Script // may be empty if it generates one
+	generates bool
+	palette   *generator.Palette // nil until the cluster is known
+}
+
+func (sp scriptPlayer) fault() Fault {
+	f := Fault{Proof: "each step is verified like the fault that does the same alone", Class: ClassOther, OnRequest: true,
+		Minimum: 1, Takes: ClaimEverything, Patience: 2 * time.Minute, Effect: sp.effect(), Do: sp.install, player: &sp}
+	if sp.generates {
+		f.Name = CombinationFault
+		f.Strategy = CombinationFault
+		f.Summary = "play a random script in which partitions, crashes, elections and other faults overlap"
+		f.Details = "It ends with a test of a smallest majority, and then of all nodes."
+		f.Uses = []Ability{toCombine}
+		return f
 	}
-	f.Value = Value{Meaning: "the path of the script, or its steps, separated by semicolons", Now: s.String(),
+	f.Name = ScriptFault
+	f.Summary = "play a script of faults, again and again"
+	f.Details = "Whatever the script leaves in place is healed when it ends."
+	f.Suits = func(c cluster.Cluster) error { return canPlay(sp.script, c) }
+	// The value is the whole script, so a stored run needs no other file.
+	f.Value = Value{Meaning: "the path of the script, or its steps, separated by semicolons", Now: sp.script.String(),
 		With: func(value string) (Fault, error) {
-			loaded, err := script.Load(value)
-			return scriptFault(loaded), err
+			other := sp
+			var err error
+			other.script, err = script.Load(value)
+			return other.fault(), err
 		}}
 	return f
 }
 
-func scriptEffect(s script.Script) Effect {
+// playing returns the fault with a change to how it plays scripts, if it does.
+func (f Fault) playing(change func(*scriptPlayer)) Fault {
+	if f.player == nil {
+		return f
+	}
+	sp := *f.player
+	change(&sp)
+	changed := sp.fault()
+	changed.Weight = f.Weight
+	return changed
+}
+
+func (sp scriptPlayer) effect() Effect {
+	may := func(forms ...script.Form) bool { return sp.script.Has(forms...) || sp.mayGenerate(forms) }
 	e := Effect{Files: faultspec.FilesIntact, Process: faultspec.ProcessUntouched, Network: faultspec.NetworkIntact}
-	if s.Has(script.Crash) {
+	if may(script.Crash, script.CrashAt) {
 		e.Files = faultspec.FilesUnsynced
 		e.Process = faultspec.ProcessKilled
-	} else if s.Has(script.Pause) {
+	} else if may(script.Pause) {
 		e.Process = faultspec.ProcessPaused
 	}
-	if s.Has(partitioningSteps...) {
+	if may(partitioningSteps...) {
 		e.Network = faultspec.NetworkPartitioned
-	} else if s.Has(script.Hold) {
+	} else if may(script.Hold, script.LoseResponses) {
 		e.Network = faultspec.NetworkConnections
 	}
 	return e
+}
+
+func (sp scriptPlayer) mayGenerate(forms []script.Form) bool {
+	if !sp.generates || len(sp.script.Steps) > 0 {
+		return false
+	}
+	return sp.palette == nil || slices.ContainsFunc(forms, sp.palette.Has)
 }
 
 // canPlay returns an error that names the first step of s that c does not support.
@@ -58,52 +98,75 @@ func canPlay(s script.Script, c cluster.Cluster) error {
 		s = mustParse("isolate any")
 	}
 	for _, step := range s.Steps {
-		for _, missing := range primitives[step.Form].needs {
-			if err := missing(c); err != nil {
-				return fmt.Errorf("the step %q needs %w", step, err)
-			}
+		if err := canTake(step.Form, c); err != nil {
+			return fmt.Errorf("the step %q needs %w", step, err)
 		}
 	}
-	if cluster.TraitsOf(c).Attached != nil && s.Has(script.Crash) && s.Has(partitioningSteps...) {
+	if cluster.TraitsOf(c).Attached != nil && s.Has(script.Crash, script.CrashAt) && s.Has(partitioningSteps...) {
 		return fmt.Errorf("a script that both crashes and partitions nodes needs %s", ownNodes)
 	}
 	return hasAll(c, s.NodeIDs())
 }
 
-func installScript(s script.Script, scene *Scene) (Installed, Outcome) {
-	watcher, watches := scene.View.(Watcher)
-	if !watches {
-		return nil, Skipped(errors.New("the nodes cannot be observed"))
-	}
-	return newPlayer(s, scene, watcher), Outcome{Result: ResultInstalled, Combination: &Combination{Script: s.String()}}
-}
-
-// Script returns the script of [ScriptFault], or nil for any other fault.
-func (f Fault) Script() *script.Script { return f.script }
-
-// Script returns the script of the selected [ScriptFault], or nil if there is none.
-func (s Selection) Script() *script.Script {
-	for _, f := range s.faults {
-		if f.script != nil {
-			return f.script
+func canTake(form script.Form, c cluster.Cluster) error {
+	for _, missing := range primitives[form].needs {
+		if err := missing(c); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// RecordsActions reports whether the fault acts only after its injection, and lists those actions in its heal event.
-func (f Fault) RecordsActions() bool { return f.Combines() || f.script != nil }
+func (sp scriptPlayer) install(ctx context.Context, scene *Scene) (Installed, Outcome) {
+	watcher, watches := scene.View.(Watcher)
+	if !watches {
+		return nil, Skipped(errors.New("the nodes cannot be observed"))
+	}
+	s := sp.script
+	if sp.generates && len(s.Steps) == 0 {
+		s = sp.generate(ctx, scene)
+	} else if sp.generates { // a replay omits what its cluster does not support
+		s = s.Filter(func(i int) bool { return canTake(sp.script.Steps[i].Form, scene.Cluster) == nil })
+	}
+	p := newPlayer(s, scene, watcher, sp.playOptions)
+	p.generated = sp.generates
+	return p, Outcome{Result: ResultInstalled, Combination: &Combination{Script: s.String()}}
+}
 
-// Steps returns the script that the entry plays. It is empty unless the fault is [ScriptFault].
+// Combines reports whether the fault is the built-in [CombinationFault].
+func (f Fault) Combines() bool { return f.player != nil && f.player.generates }
+
+// RecordsActions reports whether the fault acts only after its injection, and lists those actions in its heal event.
+func (f Fault) RecordsActions() bool { return f.player != nil }
+
+// Paced returns the fault whose scripts expect a failover to take a time.
+func (f Fault) Paced(failover time.Duration) Fault {
+	return f.playing(func(sp *scriptPlayer) { sp.failover = failover })
+}
+
+// Script returns the script of [ScriptFault], or nil for any other fault.
+func (f Fault) Script() *script.Script {
+	if f.player == nil || f.player.generates {
+		return nil
+	}
+	return &f.player.script
+}
+
+// Script returns the script of the selected [ScriptFault], or nil if there is none.
+func (s Selection) Script() *script.Script {
+	for _, f := range s.faults {
+		if own := f.Script(); own != nil {
+			return own
+		}
+	}
+	return nil
+}
+
+// Steps returns the script that the entry plays. It is empty unless its fault records actions.
 func (p Planned) Steps() script.Script {
-	s, _ := script.Parse(p.Script) // an entry without a valid script plays the one that the run has selected
+	s, _ := script.Parse(p.Script) // without a valid script, the fault plays its own
 	return s
 }
 
-// playing returns the fault with the script of a schedule's entry, which a minimization may have shortened.
-func (f Fault) playing(p Planned) Fault {
-	if s := p.Steps(); len(s.Steps) > 0 {
-		return scriptFault(s)
-	}
-	return f
-}
+// Restarts reports whether the entry's script kills and restarts a node.
+func (p Planned) Restarts() bool { return p.Steps().Has(script.Crash, script.CrashAt) }

@@ -2,81 +2,217 @@ package nemesis
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"time"
 
+	"coup/cluster"
 	"coup/history/membership"
 )
 
-// A memberChange is a removal or an addition by a script. It runs in the background, because the next steps may be
-// there to keep it from committing.
-type memberChange struct {
-	member  string
-	removes bool
-	done    chan struct{}
-	applied bool // a leader has listed its result; valid once done is closed
+// This file has the steps that send membership requests. They destroy no state: a removed node keeps its data.
+
+// sendTime is how long a step waits until its request is sent. The next step then races with that request.
+const sendTime = 300 * time.Millisecond
+
+// playerMembers holds the membership requests of a script. They are made one after another in the background, because
+// the next steps may be there to keep them from committing.
+type playerMembers struct {
+	changed []string      // the members that a step has tried to remove
+	idle    chan struct{} // closed once the latest request has ended; nil before the first
+
+	// These belong to the requests until they are idle.
+	removal *removal // nil before the first
+	refused string   // a member whose removal was refused
 }
 
-// startChange starts a change, once the previous one has ended.
-func (p *player) startChange(ctx context.Context, member string, removes bool, change func(context.Context) bool) {
-	c := &memberChange{member: member, removes: removes, done: make(chan struct{})}
-	p.change = c
-	p.actors.Go(func() {
-		defer close(c.done)
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), turnTime)
+// former returns the node that may not be a member now, if there is one. The requests must be idle.
+func (m *playerMembers) former() []string {
+	if m.removal == nil || m.removal.action.Heal.Result == ResultHealed {
+		return nil
+	}
+	return m.removal.Remove
+}
+
+// toRemoveMember requires that a member can be removed and added again while all processes keep running.
+func toRemoveMember(c cluster.Cluster) error {
+	a := membershipAPI(c)
+	if _, grows := c.(cluster.Grower); a == nil || !grows || cluster.IsSequential(c) {
+		return errNoMembershipAPI
+	}
+	if rejoinsEmpty(a) || a.AddedFirst() || membershipFeatures(a).JoinsOnStart {
+		return errRejoinsEmpty
+	}
+	if len(c.Nodes()) < 3 {
+		return errors.New("at least 3 nodes")
+	}
+	return toReportLeader(c)
+}
+
+func toTransferLeadership(c cluster.Cluster) error {
+	if a := membershipAPI(c); a == nil || cluster.IsSequential(c) || !membershipFeatures(a).Transfers {
+		return errors.New("a system that can transfer its leadership")
+	}
+	return toReportLeader(c)
+}
+
+func membershipFeatures(a cluster.Administered) cluster.MembershipFeatures {
+	admin := a.Administer(nil)
+	defer admin.Close()
+	if r, ok := admin.(cluster.Reconfigurer); ok {
+		return r.Features()
+	}
+	return cluster.MembershipFeatures{}
+}
+
+// request queues a request, and waits briefly until that calls sending or ends.
+func (p *player) request(ctx context.Context, send func(ctx context.Context, sending func())) {
+	p.disturb()
+	previous, done := p.members.idle, make(chan struct{})
+	p.members.idle = done
+	sent, sending := context.WithCancel(p.healing)
+	p.work.Go(func() {
+		defer close(done)
+		defer sending()
+		if previous != nil {
+			<-previous
+		}
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
 		defer cancel()
-		c.applied = change(ctx)
+		if p.healing.Err() == nil {
+			send(ctx, sending)
+		}
 	})
+	Pause(sent, sendTime)
 }
 
-// formerMember waits for the latest change, and returns the node that may not be a member now, or "".
-func (p *player) formerMember() string {
-	if p.change == nil {
-		return ""
+// awaitMembers waits until all requests have ended.
+func (p *player) awaitMembers() {
+	if p.members.idle != nil {
+		<-p.members.idle
 	}
-	<-p.change.done
-	if p.removal.action.Heal.Result == ResultHealed {
-		return ""
+}
+
+// connectedLeader returns a leader that can commit a request.
+func (p *player) connectedLeader() (string, error) {
+	if !p.mayHaveQuorum() {
+		return "", errNoQuorum
 	}
-	return p.change.member
+	return p.awaitLeaderAmong(slices.DeleteFunc(slices.Clone(p.nodes), p.isAbsent), electionFailovers*p.failover)
 }
 
 func (p *player) remove(ctx context.Context, s selected) error {
 	member := s.nodes[0]
-	if former := p.formerMember(); former == member {
-		return nil
-	} else if former != "" {
-		return fmt.Errorf("%s has not been added again", former)
-	}
-	leader, err := p.awaitLeaderAmong(ctx, p.nodes, 0)
+	leader, err := p.connectedLeader()
 	if err != nil {
 		return err
 	}
-	if !p.beginRemoval(ctx, scriptActor, leader, member) {
-		return fmt.Errorf("%s did not list all nodes as members", leader)
-	}
-	p.disturb()
-	p.startChange(ctx, member, true, func(ctx context.Context) bool { return p.requestRemoval(ctx, leader) })
+	p.members.changed = append(p.members.changed, member)
+	p.request(ctx, func(ctx context.Context, sending func()) {
+		if slices.Contains(p.members.former(), member) {
+			return
+		}
+		if !p.beginRemoval(ctx, leader, member) {
+			p.members.refused = member
+			return
+		}
+		sending()
+		if p.changeMember(ctx, membership.Remove, leader) == membership.Refused {
+			p.members.refused = member
+			p.confirmMember(ctx)
+			return
+		}
+		p.awaitMember(ctx, false)
+	})
 	return nil
 }
 
 func (p *player) add(ctx context.Context, s selected) error {
 	member := s.nodes[0]
-	if p.formerMember() != member || !p.change.removes || !p.change.applied {
-		return nil // a removal that is still undecided is left to the healing
+	if !slices.Contains(p.members.changed, member) {
+		return nil
 	}
-	p.disturb()
-	p.startChange(ctx, member, false, func(ctx context.Context) bool {
-		return p.addAgain(ctx, func() {}) && p.confirmMember(ctx)
+	p.request(ctx, func(ctx context.Context, sending func()) {
+		if !slices.Contains(p.members.former(), member) {
+			return
+		}
+		// A removal that is still undecided is left to the healing.
+		if p.members.removal.action.Install.Result != ResultInstalled && !p.awaitMember(ctx, false) {
+			return
+		}
+		if !p.members.removal.undecided && p.addAgain(ctx, sending) {
+			p.confirmMember(ctx)
+		}
 	})
 	return nil
 }
 
-// requestRemoval asks the leader to remove the member of the current removal, and reports whether that took effect.
-func (p *player) requestRemoval(ctx context.Context, leader string) bool {
-	if p.changeMember(ctx, membership.Remove, leader) == membership.Refused {
-		p.refused = p.removal.Remove[0]
-		p.confirmMember(ctx)
-		return false
+func (p *player) transfer(ctx context.Context, s selected) error {
+	successor := s.nodes[0]
+	leader, err := p.connectedLeader()
+	if err != nil || leader == successor {
+		return err
 	}
-	return p.awaitMember(ctx, false)
+	p.request(ctx, func(ctx context.Context, sending func()) {
+		if slices.Contains(p.members.former(), successor) {
+			return
+		}
+		admin := membershipAPI(p.scene.Cluster).Administer(p.scene.Cluster.Nodes())
+		defer admin.Close()
+		ctx, cancel := context.WithTimeout(ctx, 2*p.failover)
+		defer cancel()
+		a := p.beginNamed(TransferLeadership, successor)
+		sending()
+		err := admin.(cluster.Transferrer).Transfer(ctx, leader, successor)
+		if resultOf(err) == membership.Refused {
+			a.Install.Result = ResultSkipped
+			return
+		}
+		leads := func(w Watch) bool { return w.leader(a.Install.Start, "") == successor }
+		if p.await(p.failover, leads) {
+			p.prove(a, Outcome{}, nil)
+			a.Heal.Leaders = []string{successor}
+		} else {
+			p.prove(a, Outcome{}, fmt.Errorf("%s did not become the leader", successor))
+		}
+		p.undo(a, func() Outcome { return Outcome{Result: ResultHealed} })
+	})
+	return nil
+}
+
+// checkListings asks the connected members for the members, which they may have learned from a snapshot or from their
+// disks. The requests must be idle.
+func (p *player) checkListings(ctx context.Context) {
+	if m := p.members.removal; m != nil && m.history != nil {
+		for _, node := range Without(p.majority(), p.members.former()...) {
+			p.list(ctx, node)
+		}
+	}
+}
+
+// healMembers adds a removed member again if all else is healed, and adds the listings to the outcome.
+func (p *player) healMembers(ctx context.Context, o Outcome) Outcome {
+	m := p.members.removal
+	if m == nil {
+		return o
+	}
+	record := o.Combination
+	if o.Result == ResultHealed {
+		if m.undecided { // the request may have been held, or queued behind a partition
+			m.undecided = false
+			m.pending = time.Now().Add(pendingTime)
+		}
+		restored := m.Heal(ctx)
+		restored.Processes = nil // the player reports the processes that it has killed
+		o = o.and(restored)
+		record.Unrestored = o.Result != ResultHealed
+		record.Voters = m.voters
+	}
+	o.Combination = record
+	o.Membership = m.listings()
+	if record.Unrestored && len(m.unfinished) > 0 {
+		o.Membership = m.unrestored()
+	}
+	return o
 }

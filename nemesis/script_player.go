@@ -1,58 +1,108 @@
 package nemesis
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
 	"runtime/debug"
 	"slices"
+	"sync"
 	"time"
 
 	"coup/cluster"
+	"coup/cluster/crashpoint"
+	"coup/internal/random"
 	"coup/nemesis/script"
 	"coup/nemesis/strategy"
 )
 
-// scriptActor is the actor of the actions of a script.
-const scriptActor = "script"
+const (
+	// stagePoll is how often a wait checks whether it is over.
+	stagePoll = 25 * time.Millisecond
+	// stepTimeout is the timeout of a step, in addition to the times that it states.
+	stepTimeout = 2 * time.Minute
+)
 
 // errCutShort means that healing has begun before the end of a script.
 var errCutShort = errors.New("it was cut short")
 
-// A player is an active [ScriptFault]. It takes the steps one after another, and changes the cluster through its round,
-// which records and proves each action.
+// playOptions holds what a run adds to the scripts that it plays. The zero value is valid.
+type playOptions struct {
+	maintenance []Fault              // the system's own faults, which know how to perform its maintenance
+	coverage    *crashpoint.Coverage // of the run
+	failover    time.Duration        // as measured
+}
+
+// A player is an active script. It takes the steps one after another, and records and proves each of their actions.
 //
 // With real nodes, it has a goroutine. In a sequential cluster, where time passes only between the calls of Act, it is
 // a coroutine that yields whenever it waits.
 type player struct {
-	*round
+	PeriodicFault
+	playOptions
+	scene    *Scene
+	watcher  Watcher
+	nodes    []string
 	script   script.Script
 	resolver *script.Resolver
-	rest     func(time.Duration) // lets time pass
-	resume   func() (time.Duration, bool)
-	abandon  func() // ends the coroutine; nil if there is none
+	// generated means that the script has tested something as soon as one of its actions is proven.
+	generated bool
+
+	rest    func(time.Duration) // lets time pass
+	resume  func() (time.Duration, bool)
+	abandon func()          // ends the coroutine; nil if there is none
+	healing context.Context // is done once healing has begun; it ends waits, but no action
+	stop    context.CancelFunc
+	work    sync.WaitGroup // the steps, and what they have started
+	proofs  sync.WaitGroup
 
 	// These belong to the steps until healing begins.
-	cuts                    []*roundCut
-	paused                  map[string]*RoundAction
-	change                  *memberChange // the latest; nil before the first
-	refused                 string        // a member whose removal was refused; written before its change is done
+	network                 playerNetwork
+	members                 playerMembers
+	processes               map[string]*playerProcess
+	calls                   []*maintenanceCalls
 	resumeClients           func()        // nil unless the clients are stopped
 	flooded                 int           // the writes that the latest flood got accepted
+	leader                  string        // the latest that was seen
+	consensus               bool          // a connected majority must make progress
+	began                   time.Duration // on the run's clock, like the next two
 	firstChange, lastChange time.Duration // when steps changed the cluster; 0 until then
-	unfinished              string        // why the script did not reach its end, as for Outcome.Untested
+	unfinished              string        // the first reason why a step was omitted, as for Outcome.Untested
 
-	load strategy.Load // guarded by round.mu
+	mu        sync.Mutex
+	finished  bool
+	taken     map[int]script.Step // by index, in the form that repeats what has happened
+	actions   []*RoundAction
+	load      strategy.Load
+	failure   error // the first that has kept an action from being done or undone
+	violation error
 }
 
-func newPlayer(s script.Script, scene *Scene, w Watcher) *player {
-	p := &player{round: newRound(combinationOptions{}, scene, w), script: s, paused: map[string]*RoundAction{},
-		load: strategy.Steady, unfinished: "was healed before its first step"}
+func newPlayer(s script.Script, scene *Scene, w Watcher, o playOptions) *player {
+	p := &player{playOptions: o, scene: scene, watcher: w, nodes: IDs(scene.Cluster), script: s, leader: scene.Leader,
+		processes: map[string]*playerProcess{}, taken: map[int]script.Step{}, load: strategy.Steady,
+		unfinished: "was healed before its first step"}
+	p.By = Executor{scene.Cluster}
+	p.Rests = Regularly(stagePoll)
 	p.Step = p.advance
-	p.running = 1
+	p.coverage = cmp.Or(o.coverage, new(crashpoint.Coverage))
+	p.failover = o.failoverOn(scene.Cluster)
+	p.healing, p.stop = context.WithCancel(context.Background())
 	p.rest = func(d time.Duration) { Pause(p.healing, d) }
+	p.network.gate = make(gate, 1)
+	for _, node := range p.nodes {
+		p.processes[node] = &playerProcess{gate: make(gate, 1)}
+	}
 	return p
+}
+
+// shortestFailover is assumed unless a failover is known to take longer.
+const shortestFailover = 500 * time.Millisecond
+
+func (o playOptions) failoverOn(c cluster.Cluster) time.Duration {
+	return max(o.failover, cluster.TraitsOf(c).Failover, shortestFailover)
 }
 
 // advance starts the steps at its first call, and resumes them in a sequential cluster.
@@ -73,7 +123,7 @@ func (p *player) advance(ctx context.Context) error {
 
 func (p *player) start(ctx context.Context) {
 	if !cluster.IsSequential(p.scene.Cluster) {
-		p.actors.Go(func() { p.play(ctx) })
+		p.work.Go(func() { p.play(ctx) })
 		return
 	}
 	p.resume, p.abandon = iter.Pull(func(yield func(time.Duration) bool) {
@@ -82,7 +132,14 @@ func (p *player) start(ctx context.Context) {
 	})
 }
 
-// play takes the steps until one fails.
+// Incomplete reports whether steps are left.
+func (p *player) Incomplete() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return !p.finished
+}
+
+// play takes the steps. It omits those that are impossible, and ends when the cluster has missed a goal.
 func (p *player) play(ctx context.Context) {
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -90,76 +147,124 @@ func (p *player) play(ctx context.Context) {
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.running--
+		p.finished = true
 	}()
 	p.began = p.now()
+	p.unfinished = ""
+	p.consensus = p.scene.owesProgress(ctx)
 	p.resolver = script.NewResolver(playerCluster{p, ctx})
-	for _, step := range p.script.Steps {
-		err := p.take(ctx, step)
+	for i, step := range p.script.Steps {
+		err := p.take(ctx, i)
 		if errors.Is(err, errMissed) { // the run has recorded the outage
-			break
+			p.unfinished = ""
+			return
 		}
-		if err != nil {
-			p.unfinished = fmt.Sprintf("stopped at the step %q, because %s", step, describe(err))
+		if err != nil && p.unfinished == "" {
+			p.unfinished = fmt.Sprintf("failed at the step %q, because %s", step, describe(err))
+		}
+		if p.healing.Err() != nil {
 			return
 		}
 	}
-	p.unfinished = ""
-	if p.formerMember(); p.refused != "" {
-		p.unfinished = "asked to remove " + p.refused + ", which the leader refused"
+	p.disarmAll()
+	p.awaitMembers()
+	p.checkListings(ctx)
+	if refused := p.members.refused; refused != "" && p.unfinished == "" {
+		p.unfinished = "asked to remove " + refused + ", which the leader refused"
 	}
+	_ = p.holdIfStuck(ctx) // the run has recorded an outage
 }
 
 // take selects the nodes of a step, and takes it.
-func (p *player) take(ctx context.Context, step script.Step) (err error) {
-	if p.healing.Err() != nil {
+func (p *player) take(ctx context.Context, index int) (err error) {
+	s := selected{Step: p.script.Steps[index], index: index}
+	if p.await(s.After, nil); p.healing.Err() != nil {
 		return errCutShort
 	}
-	ctx, cancel := context.WithTimeout(ctx, turnTime+step.Time+step.Within)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout+s.Time+s.Within)
 	defer cancel()
-	s := selected{Step: step}
-	if s.nodes, err = p.resolver.Resolve(step.Nodes, nil); err != nil {
+	primitive := primitives[s.Form]
+	if primitive.disturbs {
+		if err := p.holdIfStuck(ctx); err != nil {
+			return err
+		}
+	}
+	if s.nodes, err = p.resolver.Resolve(s.Nodes, nil); err != nil {
+		p.resolver.Name(s.Name, []string{p.leader}) // later steps need some node
 		return err
 	}
-	if s.others, err = p.resolver.Resolve(step.Others, s.nodes); err != nil {
+	p.resolver.Name(s.Name, s.nodes)
+	if s.others, err = p.resolver.Resolve(s.Others, s.nodes); err != nil {
 		return err
 	}
-	p.resolver.Name(step.Name, s.nodes)
-	return primitives[step.Form].take(p, ctx, s)
+	err = primitive.take(p, ctx, s)
+	// A wait that has given up has still taken its time. A crash point counts only once it is hit.
+	if !s.Form.Arms() && (err == nil || !primitive.disturbs) {
+		p.recordStep(index, s.Step)
+	}
+	return err
 }
 
 // A selected is a step with the nodes that its selectors stand for.
 type selected struct {
 	script.Step
+	index         int
 	nodes, others []string
 }
 
 // await reports whether done, which may be nil, returned true within a time. Healing ends the wait.
-func (p *player) await(limit time.Duration, done func() bool) bool {
+func (p *player) await(limit time.Duration, done func(Watch) bool) bool {
 	for end := p.now() + limit; ; p.rest(min(stagePoll, end-p.now())) {
 		last := p.healing.Err() != nil || p.now() >= end
-		if is := done != nil && done(); is || last {
+		if is := done != nil && done(p.watch()); is || last {
 			return is
 		}
 	}
 }
 
-// leaders returns the running nodes that claim to lead, with the likeliest leader last.
-func (p *player) leaders(ctx context.Context) []string {
-	if !cluster.TraitsOf(p.scene.Cluster).Leader {
-		return []string{p.scene.Leader} // a stand-in
-	}
-	claiming := slices.DeleteFunc(p.scene.View.Leaders(ctx), p.isHalted)
-	cutOff := slices.DeleteFunc(slices.Clone(claiming), func(node string) bool { return !p.isCutOff(node) })
-	return slices.Concat(cutOff, Without(claiming, cutOff...))
+// now returns the time on the run's clock.
+func (p *player) now() time.Duration { return max(p.scene.elapsed(), p.watcher.Watch().Now) }
+
+// watch is like Watcher.Watch, but has the current time.
+func (p *player) watch() Watch {
+	w := p.watcher.Watch()
+	w.Now = max(p.scene.elapsed(), w.Now)
+	return w
 }
 
-// isHalted reports whether the script has crashed or paused a node.
-func (p *player) isHalted(node string) bool { return p.paused[node] != nil || p.isKilled(node) }
+// disturb notes that a step changes the cluster. Nodes may need as long to reconnect as they were apart.
+func (p *player) disturb() {
+	p.lastChange = p.now()
+	p.firstChange = cmp.Or(p.firstChange, p.lastChange)
+}
 
-func (p *player) isKilled(node string) bool {
-	process := p.processes[node]
-	return process != nil && len(process.kills) > 0
+// Heal implements Installed. It ends the script, undoes whatever its steps have left, and completes the record.
+func (p *player) Heal(ctx context.Context) Outcome {
+	p.Step = nil
+	p.stop()
+	if p.abandon != nil {
+		p.abandon()
+	}
+	p.work.Wait()
+	p.proofs.Wait()
+	p.startClients()
+	// The held bytes follow the links, because a partition may keep their sender from retransmitting them.
+	parts := Compose(p.scene.Cluster).Then(p.healProcesses).Then(p.healNetwork).Then(p.healConnections)
+	parts.Failure = p.failure
+	o := parts.Heal(ctx)
+	o.Combination = new(Combination)
+	o = p.healMembers(ctx, o)
+	o.Maintenance = p.endMaintenance(ctx, o.Result == ResultHealed)
+	return p.withRecord(o)
+}
+
+// merged adds the outcome of healing one part to the outcome of all, and returns its error.
+func merged(all *Outcome, part Outcome) error {
+	if *all = all.and(part); part.Result == ResultHealed {
+		return nil
+	}
+	all.Result = ResultHealed // the caller applies the error
+	return errors.New(part.Reason)
 }
 
 // playerCluster is the [script.Cluster] of a player.
@@ -172,30 +277,39 @@ func (c playerCluster) Nodes() []string { return c.nodes }
 
 func (c playerCluster) Shuffle(n int, swap func(i, j int)) { c.scene.Rand.Shuffle(n, swap) }
 
-// Leader waits for an election if no node leads.
+func (c playerCluster) LatestLeader() string {
+	c.leaderAmong(c.watch(), c.nodes)
+	return c.leader
+}
+
+// Leader waits for an election if no node leads, unless there can be none.
 func (c playerCluster) Leader() (string, error) {
-	return c.awaitLeaderAmong(c.ctx, c.nodes, 0)
+	if !c.mayHaveQuorum() {
+		return c.LatestLeader(), nil
+	}
+	if c.majority() == nil || c.isHolding() || len(c.members.changed) > 0 { // there need not be an election
+		return c.awaitLeaderAmong(c.nodes, electionFailovers*c.failover)
+	}
+	return c.awaitLeaderAmong(c.nodes, 0)
 }
 
-// Load returns how the clients should work now.
-func (p *player) Load() strategy.Load {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.load
+// leaderAmong returns the likeliest leader among the candidates, or "" if none of them runs and claims to lead.
+func (p *player) leaderAmong(w Watch, candidates []string) string {
+	if !cluster.TraitsOf(p.scene.Cluster).Leader { // the scene has a stand-in
+		w.Nodes = []WatchedNode{{ID: p.scene.Leader, Role: RoleLeader, Asked: w.Now}}
+	}
+	var best WatchedNode
+	for _, n := range w.Nodes {
+		if n.Role != RoleLeader || !slices.Contains(candidates, n.ID) || !p.hasRunSince(n.ID, n.Asked) {
+			continue
+		}
+		if best.ID == "" || n.Term > best.Term || n.Term == best.Term && p.isCutOff(best.ID) {
+			best = n
+		}
+	}
+	p.leader = cmp.Or(best.ID, p.leader)
+	return best.ID
 }
 
-// Heal implements Installed. It ends the script, and undoes whatever its steps have left.
-func (p *player) Heal(ctx context.Context) Outcome {
-	p.stop()
-	if p.abandon != nil {
-		p.abandon()
-	}
-	p.actors.Wait()
-	p.startClients()
-	o := p.round.Heal(ctx)
-	o.Combination.Script = p.script.String()
-	if p.unfinished != "" {
-		o.Untested = p.unfinished
-	}
-	return o
-}
+// ownRand returns a source of random choices for work beside the steps.
+func (p *player) ownRand() Rand { return random.Stream(uint64(p.scene.Rand.IntN(1<<30)), "step") }

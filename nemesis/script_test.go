@@ -3,12 +3,15 @@ package nemesis
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
+	"coup/internal/testing/fakecluster"
+	"coup/nemesis/generator"
 	"coup/nemesis/script"
 )
 
@@ -17,6 +20,23 @@ func TestEveryFormOfStepHasAPrimitive(t *testing.T) {
 		assert.NotNil(t, primitives[form].take, form)
 	}
 	assert.Len(t, primitives, len(script.Forms))
+}
+
+func TestNoRandomScriptDoesWhatTheUserHasExcluded(t *testing.T) {
+	palette := func(list string) *generator.Palette {
+		faults, err := Parse(list)
+		require.NoError(t, err)
+		faults = ScriptsOn(&failingDisk{Cluster: fakecluster.New(3)}, faults, nil, true, 1)
+		return faults[slices.IndexFunc(faults, Fault.Combines)].player.palette
+	}
+	for excluded, form := range map[string]script.Form{"kill-node": script.Crash, "crash-point": script.CrashAt,
+		"network": script.Isolate, "one-way": script.Drop, "pause-leader": script.Pause, "stall-point": script.StallAt} {
+		assert.True(t, palette(Default).Has(form), excluded)
+		assert.False(t, palette("default,-"+excluded).Has(form), excluded)
+	}
+	assert.True(t, palette(Default).KillsAny)
+	assert.False(t, palette("default,-kill-all").KillsAny)
+	assert.False(t, palette("default,-fail-fsync").FailsCalls)
 }
 
 // A stored run must replay although the file has changed or is gone.

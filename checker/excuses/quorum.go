@@ -83,7 +83,7 @@ func majority(nodes, voters []string) bool {
 // KeepsQuorum reports whether the run planned for the cluster to serve during a fault. Unlike the fault's effect, the
 // plan accounts for the size of the cluster and for what the system declares.
 func (t *Timeline) KeepsQuorum(f record.Fault) bool {
-	if f.SparesLeader { // an action of a round has no plan
+	if f.SparesLeader { // an action of a script has no plan
 		return !t.Limits.Background &&
 			Serving(t.Limits.Members, record.ActiveDuring(t.Faults, record.Span{From: f.Begun, To: f.Cleared})) != nil
 	}

@@ -2,11 +2,10 @@ package record
 
 import "maps"
 
-// Combinations states which conditions, such as a lagging node and an election, were observed at the same time.
+// Combinations counts the scripts that a run has played, and the situations in which their faults overlapped.
 type Combinations struct {
-	// Conditions lists those that the run tried to combine.
-	Conditions []string `json:"conditions"`
-	// Reached counts how often each pair and triple was observed. A key has the form "lagging+restarted".
+	Episodes int `json:"episodes,omitempty"` // playings with a proven action
+	// Reached counts the episodes that had each situation. A key has the form "crash+partition".
 	Reached map[string]int `json:"reached,omitempty"`
 }
 
@@ -16,10 +15,10 @@ func mergeCombinations(a, b *Combinations) *Combinations {
 	} else if b == nil {
 		return a
 	}
-	merged := &Combinations{Conditions: union(a.Conditions, b.Conditions), Reached: map[string]int{}}
+	merged := &Combinations{Episodes: a.Episodes + b.Episodes, Reached: map[string]int{}}
 	maps.Copy(merged.Reached, a.Reached)
-	for tuple, count := range b.Reached {
-		merged.Reached[tuple] += count
+	for situation, count := range b.Reached {
+		merged.Reached[situation] += count
 	}
 	return merged
 }

@@ -21,8 +21,8 @@ func addCombination(f *record.Fault, heal nemesis.Event) {
 	if heal.Combination.Unrestored { // like any membership change that could not be undone
 		f.Voters = heal.Combination.Voters
 	}
-	if heal.Crashes > 0 {
-		f.Restarted, f.Lost = slices.Sorted(maps.Keys(heal.Combination.Killed)), lost(heal.Combination.Killed)
+	if sum := heal.Combination.Summary; sum != nil && heal.Crashes > 0 {
+		f.Restarted, f.Lost = slices.Sorted(maps.Keys(sum.Killed)), lost(sum.Killed)
 	}
 	addActions(f, heal.Actions())
 }
@@ -67,27 +67,4 @@ func addLeadUp(f *record.Fault, install nemesis.Event) {
 // correct cluster from serving, although it has a quorum at all times.
 func mayHitLeader(e nemesis.Event) bool {
 	return len(e.Leaders) != 1 || len(e.Targets) != 1 || e.Targets[0] == e.Leaders[0]
-}
-
-// reachedCombinations adds the conditions that the faults have observed to those that the run planned to combine, which
-// may be nil.
-func reachedCombinations(planned *record.Combinations, events []nemesis.Event) *record.Combinations {
-	all := &record.Combinations{Reached: map[string]int{}}
-	if planned != nil {
-		all.Conditions = slices.Clone(planned.Conditions)
-	}
-	for _, e := range events {
-		for _, c := range e.Combination.Set().Conditions {
-			if !slices.Contains(all.Conditions, string(c)) {
-				all.Conditions = append(all.Conditions, string(c))
-			}
-		}
-		for _, tuple := range nemesis.Tuples(e.Combination.Reached()) {
-			all.Reached[tuple]++
-		}
-	}
-	if len(all.Conditions) < 2 {
-		return nil
-	}
-	return all
 }

@@ -18,7 +18,7 @@ import (
 func recordedScope(info rundir.Info, events []nemesis.Event) record.Scope {
 	s := info.Scope
 	s.Notes, s.Injected = slices.Clone(s.Notes), slices.Clone(s.Injected)
-	s.Combinations = reachedCombinations(s.Combinations, events)
+	s.Combinations = countEpisodes(s.Combinations, events)
 	s.NoteKinds = maps.Clone(s.NoteKinds)
 	record.Warn(&s, untestedMaintenance(events)...)
 	for _, e := range events {

@@ -2,6 +2,7 @@ package faultlist
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -16,14 +17,17 @@ type item struct {
 	custom      bool // name refers to a custom fault
 }
 
-// cutWeight splits the ":weight" suffix from an item. The colon in a path such as C:\raftnode does not start a weight.
+// cutWeight splits the ":weight" suffix from an item. A colon starts no weight in a path such as
+// C:\raftnode, or in a step such as "after 1s: heal".
 func cutWeight(text string) (rest, weight string, found bool) {
 	at := strings.LastIndex(text, ":")
-	if at < 0 || strings.IndexAny(text[at+1:], `\/`) == 0 {
+	if at < 0 || strings.IndexAny(text[at+1:], `\/`) == 0 || delayedStep.MatchString(text[:at]) {
 		return text, "", false
 	}
 	return text[:at], text[at+1:], true
 }
+
+var delayedStep = regexp.MustCompile(`(?i)[=;]\s*after +\S+$`)
 
 func parseItem(text string) (i item, err error) {
 	text = strings.TrimSpace(text)

@@ -39,9 +39,9 @@ type Writer interface {
 	CanFlood() bool
 	// Flood sends hundreds of writes to a node that cannot commit them. It returns how many the node did not refuse.
 	Flood(ctx context.Context, node string) int
-	// FloodBytes sends a few large writes to such a node, which together exceed a usual replication message. It does
-	// nothing if the run has no large values.
-	FloodBytes(ctx context.Context, node string)
+	// FloodBytes sends a few large writes to such a node, which together exceed a usual replication message. It
+	// returns their number, which is 0 if the run has no large values.
+	FloodBytes(ctx context.Context, node string) int
 	// Fill sends count writes to a leader, and waits for each. It gives up after a few seconds.
 	Fill(ctx context.Context, leader string, count int)
 }

@@ -18,20 +18,18 @@ func (s Script) Lines() (lines []string) {
 
 // String returns the line of the step.
 func (s Step) String() string {
-	words := s.Form.words()
-	for i, field := range words {
-		switch field {
-		case "NODE", "NODES":
-			words[i] = s.Nodes.String()
-		case "OTHERS":
-			words[i] = s.Others.String()
-		case "TIME":
-			words[i] = s.Time.String()
-		case "COUNT":
-			words[i] = strconv.Itoa(s.Count)
-		case "LOAD":
-			words[i] = s.Load
-		}
+	var words []string
+	if s.After > 0 {
+		words = append(words, "after", s.After.String()+":")
+	}
+	for _, word := range s.Form.words() {
+		words = append(words, s.field(word))
+	}
+	if s.Mode != "" {
+		words = append(words, "mode", string(s.Mode))
+	}
+	if s.Skip > 0 {
+		words = append(words, "skip", strconv.Itoa(s.Skip))
 	}
 	if s.Within > 0 {
 		words = append(words, "within", s.Within.String())
@@ -40,4 +38,35 @@ func (s Step) String() string {
 		words = append(words, "as", s.Name)
 	}
 	return strings.Join(words, " ")
+}
+
+// field returns the text for one word of the step's form.
+func (s Step) field(word string) string {
+	switch word {
+	case "NODE", "NODES":
+		return s.Nodes.String()
+	case "OTHERS":
+		return s.Others.String()
+	case "TIME":
+		return s.Time.String()
+	case "COUNT":
+		return strconv.Itoa(s.Count)
+	case "LOAD":
+		return s.Load
+	case "OPERATION":
+		return s.Operation
+	case "POINT":
+		return formatPoint(s.Point)
+	}
+	return word
+}
+
+// listSeparators escapes the characters that would end an item of --faults.
+var listSeparators = strings.NewReplacer(",", `\x2c`, ":", `\x3a`)
+
+func formatPoint(point string) string {
+	if point == AnyCall || point == RareCall {
+		return point
+	}
+	return listSeparators.Replace(strconv.Quote(point))
 }

@@ -3,11 +3,13 @@ package script
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"coup/cluster/crashpoint"
 	"coup/internal/plaintext"
 )
 
@@ -21,7 +23,7 @@ const (
 // Load returns the script that the value of the fault script denotes: its steps, or else the path of its file.
 func Load(value string) (Script, error) {
 	first, _, _ := strings.Cut(value, " ")
-	if slices.Contains(verbs(), strings.TrimSuffix(first, ";")) {
+	if first == "after" || slices.Contains(verbs(), strings.TrimSuffix(first, ";")) {
 		return Parse(value)
 	}
 	text, err := plaintext.ReadConfig(value)
@@ -46,9 +48,8 @@ func Parse(text string) (Script, error) {
 	number := 0
 	for line := range strings.Lines(text) {
 		number++
-		line, _, _ = strings.Cut(line, "#")
-		for statement := range strings.SplitSeq(line, ";") {
-			if err := p.add(strings.Fields(strings.ToLower(statement))); err != nil {
+		for _, words := range statements(line) {
+			if err := p.add(words); err != nil {
 				return Script{}, fmt.Errorf("line %d: %w", number, err)
 			}
 		}
@@ -57,6 +58,26 @@ func Parse(text string) (Script, error) {
 		return Script{}, errors.New("the script has no steps")
 	}
 	return p.script, nil
+}
+
+// token matches a quoted string, a comment, a semicolon or a word.
+var token = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|#.*|;|[^\s\p{Z};#]+`)
+
+// statements splits a line into the words of its steps. Only quoted words keep their case.
+func statements(line string) [][]string {
+	all := [][]string{nil}
+	for _, word := range token.FindAllString(line, -1) {
+		switch last := &all[len(all)-1]; word[0] {
+		case '#':
+		case ';':
+			all = append(all, nil)
+		case '"':
+			*last = append(*last, word)
+		default:
+			*last = append(*last, strings.ToLower(word))
+		}
+	}
+	return all
 }
 
 type parser struct {
@@ -73,6 +94,9 @@ func (p *parser) add(words []string) error {
 	if err != nil {
 		return err
 	}
+	if n := len(p.script.Steps); step.Form == CrashAgain && (n == 0 || !p.script.Steps[n-1].Form.crashesAtPoint()) {
+		return fmt.Errorf("%q must directly follow %q", CrashAgain, CrashAt)
+	}
 	if step.Name != "" {
 		p.single[step.Name] = p.isSingle(step.choice().Nodes)
 	}
@@ -82,15 +106,23 @@ func (p *parser) add(words []string) error {
 		return fmt.Errorf("a script has at most %d steps", maxSteps)
 	case p.script.Length() > maxLength:
 		return fmt.Errorf("a script waits for at most %v in all", maxLength)
-	case p.script.Has(Hold) && p.script.Has(Remove):
+	case p.script.Has(Hold, LoseResponses) && p.script.Has(Remove):
 		return errors.New("a script cannot both hold messages and remove a member, since the request could outlast it")
 	}
 	return nil
 }
 
 func (p *parser) step(words []string) (s Step, err error) {
-	words, name := cutClause(words, "as")
-	words, limit := cutClause(words, "within")
+	if len(words) > 2 && words[0] == "after" {
+		if s.After, err = parseTime(strings.TrimSuffix(words[1], ":")); err != nil {
+			return s, err
+		}
+		words = words[2:]
+	}
+	arguments := map[string]string{}
+	for _, keyword := range slices.Backward(clauses) {
+		words, arguments[keyword] = cutClause(words, keyword)
+	}
 	i := slices.IndexFunc(Forms, func(f Form) bool { return f.matches(words) })
 	if i < 0 {
 		return s, unknownStep(words)
@@ -101,16 +133,44 @@ func (p *parser) step(words []string) (s Step, err error) {
 			return s, err
 		}
 	}
-	if limit != "" {
-		if !s.Form.awaitsEvent() {
-			return s, errors.New(`only "wait until" takes "within"`)
-		}
-		if s.Within, err = parseTime(limit); err != nil {
+	for _, keyword := range clauses {
+		if err := s.setClause(keyword, arguments[keyword]); err != nil {
 			return s, err
 		}
 	}
-	s.Name = name
+	if s.Form == CrashAgain && s.After > 0 {
+		return s, errors.New(`"then crash" takes no delay, because it waits for the crash before it`)
+	}
 	return s, p.checkName(s)
+}
+
+// clauses lists the keywords that may end a step, in their order.
+var clauses = []string{"mode", "skip", "within", "as"}
+
+// crashModes lists the values of [Step.Mode].
+var crashModes = append(crashpoint.PowerModes(), crashpoint.Fail)
+
+// setClause sets the field of a clause, unless its argument is empty.
+func (s *Step) setClause(keyword, argument string) (err error) {
+	switch {
+	case argument == "":
+	case keyword == "as":
+		s.Name = argument
+	case keyword == "within" && s.Form.awaitsEvent():
+		s.Within, err = parseTime(argument)
+	case keyword == "within":
+		return errors.New(`only "wait until" takes "within"`)
+	case keyword == "skip" && s.Form.Arms():
+		s.Skip, err = parseCount(argument)
+	case keyword == "mode" && s.Form.crashesAtPoint():
+		s.Mode = crashpoint.Mode(argument)
+		if !slices.Contains(crashModes, s.Mode) {
+			return fmt.Errorf("%q is not a mode: use one of %v", argument, crashModes)
+		}
+	default:
+		return fmt.Errorf("only a crash point takes %q", keyword)
+	}
+	return err
 }
 
 // cutClause removes a keyword and its argument from the end of a step.
@@ -140,9 +200,13 @@ func (p *parser) fill(s *Step, field, word string) (err error) {
 	case "TIME":
 		s.Time, err = parseTime(word)
 	case "COUNT":
-		s.Count, err = strconv.Atoi(word)
-		if err != nil || s.Count < 1 || s.Count > maxCount {
-			return fmt.Errorf("%q is not a number from 1 to %d", word, maxCount)
+		s.Count, err = parseCount(word)
+	case "POINT":
+		s.Point, err = parsePoint(word)
+	case "OPERATION":
+		s.Operation = word
+		if !operationPattern.MatchString(word) {
+			return fmt.Errorf("%q is not the name of a maintenance operation", word)
 		}
 	case "LOAD":
 		s.Load = word
@@ -151,6 +215,28 @@ func (p *parser) fill(s *Step, field, word string) (err error) {
 		}
 	}
 	return err
+}
+
+var operationPattern = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*$`)
+
+func parseCount(word string) (int, error) {
+	n, err := strconv.Atoi(word)
+	if err != nil || n < 1 || n > maxCount {
+		return 0, fmt.Errorf("%q is not a number from 1 to %d", word, maxCount)
+	}
+	return n, nil
+}
+
+func parsePoint(word string) (string, error) {
+	if word == AnyCall || word == RareCall {
+		return word, nil
+	}
+	point, err := strconv.Unquote(word)
+	if err != nil || crashpoint.OpOf(point) == "" {
+		return "", fmt.Errorf(`%s is not a crash point: use %s, %s, or a quoted call such as "rename *"`, word, AnyCall,
+			RareCall)
+	}
+	return point, nil
 }
 
 func parseTime(word string) (time.Duration, error) {
@@ -197,7 +283,7 @@ func (p *parser) checkName(s Step) error {
 }
 
 func isKeyword(word string) bool {
-	return slices.Contains(roles, word) || word == "as" || word == "within" ||
+	return slices.Contains(roles, word) || slices.Contains(clauses, word) || word == "after" ||
 		slices.ContainsFunc(Forms, func(f Form) bool { return slices.Contains(f.words(), word) })
 }
 

@@ -4,7 +4,7 @@
 //	isolate leader as old
 //	wait until leader other than old
 //	wait until 10 writes
-//	heal
+//	after 300ms: heal
 //	require write
 //
 // A [Script] is plain data. Package nemesis plays it, and docs/guides/scripts.md teaches the language.
@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"coup/cluster/crashpoint"
 )
 
 // A Script is a sequence of steps. A step that changes the cluster returns at once, and its change lasts until another
@@ -24,14 +26,20 @@ type Script struct {
 
 // A Step is one line of a script. Its [Form] says which of the other fields it has.
 type Step struct {
+	After  time.Duration // the delay between the previous step and this one
 	Form   Form
 	Nodes  Selector
 	Others Selector
 	Name   string        // the name that "as" gives to the step's nodes; may be empty
-	Time   time.Duration // how long to wait; for At, since the start of the script
+	Time   time.Duration // how long to wait or to stall; for At, since the start of the script
 	Within time.Duration // the limit of a wait for an event; 0 leaves it to the player
 	Count  int           // of writes
 	Load   string        // one of Loads
+
+	Operation string          // of maintenance
+	Point     string          // AnyCall, RareCall, or the name of a crash point
+	Mode      crashpoint.Mode // of a crash at that point; empty leaves it to the player
+	Skip      int             // how many armed calls pass first
 }
 
 // A Form is a kind of step, written as the pattern of its line. Words in capitals stand for the fields of a [Step].
@@ -45,6 +53,7 @@ const (
 	Partition Form = "partition NODES"
 	Cut       Form = "cut NODES from OTHERS"
 	Drop      Form = "drop from NODES to OTHERS"
+	Elect     Form = "elect NODE"
 	HealAll   Form = "heal"
 	Heal      Form = "heal NODES"
 
@@ -53,16 +62,26 @@ const (
 	SetLoad      Form = "load LOAD"
 	Flood        Form = "flood NODE"
 	Fill         Form = "fill NODE"
+	WriteLarge   Form = "write COUNT large values to NODE"
 
-	Crash  Form = "crash NODES"
-	Start  Form = "start NODES"
-	Pause  Form = "pause NODES"
-	Resume Form = "resume NODES"
+	Crash      Form = "crash NODES"
+	Start      Form = "start NODES"
+	Pause      Form = "pause NODES"
+	Resume     Form = "resume NODES"
+	CrashAt    Form = "crash NODE at POINT"
+	CrashAgain Form = "then crash at POINT"
+	StallAt    Form = "stall NODE at POINT for TIME"
 
-	Remove  Form = "remove NODE"
-	Add     Form = "add NODE"
-	Hold    Form = "hold NODE"
-	Release Form = "release"
+	Remove   Form = "remove NODE"
+	Add      Form = "add NODE"
+	Transfer Form = "transfer to NODE"
+
+	Hold          Form = "hold NODE"
+	LoseResponses Form = "lose responses of NODE"
+	Release       Form = "release"
+
+	Maintain        Form = "run OPERATION on NODE"
+	StopMaintenance Form = "stop maintenance"
 
 	Wait         Form = "wait TIME"
 	At           Form = "at TIME"
@@ -70,18 +89,26 @@ const (
 	AwaitLeads   Form = "wait until NODES leads"
 	AwaitCatchUp Form = "wait until NODES caught up"
 	AwaitWrites  Form = "wait until COUNT writes"
+	AwaitHit     Form = "wait until NODE is hit"
 
 	RequireWrite   Form = "require write"
 	RequireCatchUp Form = "require catch-up"
 )
 
 // Forms lists all forms. A line has the first one that matches it.
-var Forms = []Form{Choose, Isolate, Partition, Cut, Drop, HealAll, Heal, StopClients, StartClients, SetLoad, Flood,
-	Fill, Crash, Start, Pause, Resume, Remove, Add, Hold, Release, Wait, At, AwaitLeader, AwaitLeads,
-	AwaitCatchUp, AwaitWrites, RequireWrite, RequireCatchUp}
+var Forms = []Form{Choose, Isolate, Partition, Cut, Drop, Elect, HealAll, Heal, StopClients, StartClients, SetLoad,
+	Flood, Fill, WriteLarge, Crash, Start, Pause, Resume, CrashAt, CrashAgain, StallAt, Remove, Add, Transfer, Hold,
+	LoseResponses, Release, Maintain, StopMaintenance, Wait, At, AwaitLeader, AwaitLeads, AwaitCatchUp, AwaitWrites,
+	AwaitHit, RequireWrite, RequireCatchUp}
 
 // Loads lists the values of [Step.Load].
 var Loads = []string{"steady", "burst", "lull", "focus"}
+
+// The values of [Step.Point] that stand for many crash points.
+const (
+	AnyCall  = "any"  // the next file operation
+	RareCall = "rare" // a few that are rare in the node's situation; with Step.Skip, also any call after that many
+)
 
 func (f Form) words() []string { return strings.Fields(string(f)) }
 
@@ -91,6 +118,13 @@ func (f Form) selects() bool { return strings.Contains(string(f), "NODE") }
 
 func (f Form) awaitsEvent() bool { return strings.HasPrefix(string(f), "wait until ") }
 
+func (f Form) elects() bool { return f == AwaitLeader || f == AwaitLeads }
+
+func (f Form) crashesAtPoint() bool { return f == CrashAt || f == CrashAgain }
+
+// Arms reports whether the form arms a crash point.
+func (f Form) Arms() bool { return strings.Contains(string(f), "POINT") }
+
 // Has reports whether some step has one of the forms.
 func (s Script) Has(forms ...Form) bool {
 	return slices.ContainsFunc(s.Steps, func(step Step) bool { return slices.Contains(forms, step.Form) })
@@ -99,6 +133,7 @@ func (s Script) Has(forms ...Form) bool {
 // Length returns how long the script takes if it waits for all the times and limits that it states.
 func (s Script) Length() (length time.Duration) {
 	for _, step := range s.Steps {
+		length += step.After
 		if step.Form == At {
 			length = max(length, step.Time)
 		} else {
@@ -116,36 +151,4 @@ func (s Script) Size() (size int) {
 		}
 	}
 	return size
-}
-
-// Without returns a valid script that lacks the steps from index from up to to. A removed step whose name is still in
-// use leaves a choice of nodes behind.
-func (s Script) Without(from, to int) Script {
-	var kept []Step // in reverse
-	for i, step := range slices.Backward(s.Steps) {
-		used := slices.ContainsFunc(kept, func(later Step) bool { return later.uses(step.Name) })
-		if !used {
-			step.Name = ""
-		}
-		if from <= i && i < to {
-			step = step.choice()
-		}
-		if step.Form != Choose || used {
-			kept = append(kept, step)
-		}
-	}
-	slices.Reverse(kept)
-	return Script{kept}
-}
-
-func (s Step) uses(name string) bool {
-	return slices.Contains(s.Nodes, name) || slices.Contains(s.Others, name)
-}
-
-// choice returns the step that only gives the name that s gives.
-func (s Step) choice() Step {
-	if s.Form == AwaitLeader || s.Form == AwaitLeads {
-		return Step{Form: Choose, Nodes: Selector{Leader}, Name: s.Name}
-	}
-	return Step{Form: Choose, Nodes: s.Nodes, Name: s.Name}
 }

@@ -34,17 +34,21 @@ func TestParse(t *testing.T) {
 // A stored run has its script only as an item of --faults, which ends at a comma and takes a weight after a colon.
 func TestEveryFormSurvivesPrinting(t *testing.T) {
 	example := strings.NewReplacer("NODES", "n1+follower", "NODE", "n2", "OTHERS", "others", "TIME", "1m30.5s",
-		"COUNT", "7", "LOAD", "burst")
+		"COUNT", "7", "LOAD", "burst", "OPERATION", "compact", "POINT", `"log Saved #\x2c \"a\x3ab\"; done"`)
 	for _, form := range Forms {
 		line := example.Replace(string(form))
+		if form.crashesAtPoint() {
+			line += " mode torn skip 3"
+		}
 		if form.awaitsEvent() {
 			line += " within 2s"
 		}
 		if form.selects() {
 			line += " as victim"
 		}
+		line = "crash n3 at rare; " + line
 		s := mustParse(t, line)
-		assert.Equal(t, form, s.Steps[0].Form)
+		assert.Equal(t, form, s.Steps[1].Form)
 		assert.Equal(t, line, s.String())
 		assert.False(t, strings.ContainsAny(s.String(), ",:"), line)
 	}
@@ -54,11 +58,16 @@ func TestAMistakeNamesItsLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                       "the script has no steps",
 		"heal\nkill leader":                      `line 2: there is no step "kill": use choose, isolate`,
-		"crash n1, n2":                           `line 1: cannot read "crash n1, n2": write "crash NODES"; join nodes with +`,
+		"crash n1, n2":                           `line 1: cannot read "crash n1, n2": write "crash NODES" or "crash NODE at POINT"; join nodes with +`,
 		"\n\nstart victim":                       `line 3: "victim" selects no nodes`,
 		"wait 5":                                 `line 1: "5" is not a time`,
 		"wait -1s":                               `"-1s" is not a time`,
 		"wait until 0 writes":                    `"0" is not a number`,
+		"after soon: heal":                       `"soon" is not a time`,
+		"crash n1 at wal":                        "wal is not a crash point",
+		"crash n1 at any mode stall":             `"stall" is not a mode`,
+		"heal n1 skip 2":                         `only a crash point takes "skip"`,
+		"crash n1\nthen crash at any":            `line 2: "then crash at POINT" must directly follow`,
 		"load heavy":                             `"heavy" is not a load`,
 		"remove followers":                       "remove needs one node",
 		"choose n1+n2 as pair\nflood pair":       "line 2: flood needs one node",
@@ -108,6 +117,18 @@ func TestWithoutKeepsTheNamesInUse(t *testing.T) {
 	}
 }
 
+func TestWithoutKeepsTheTimesOfTheOtherSteps(t *testing.T) {
+	s := mustParse(t, "pause n1; after 1s: crash n2 at rare; then crash at any; after 200ms: resume n1")
+	assert.Equal(t, "pause n1; after 1.2s: resume n1", s.Without(1, 2).String())
+}
+
+func TestCompact(t *testing.T) {
+	s := mustParse(t, "choose leader as a; choose any as unused; after 1s: choose follower as b; crash b; "+
+		"choose leader as c; wait until leader other than c; start b; pause a")
+	assert.Equal(t, "choose leader as a; after 1s: crash follower as b; choose leader as c; "+
+		"wait until leader other than c; start b; pause a", s.Compact().String())
+}
+
 func FuzzParse(f *testing.F) {
 	f.Add("isolate leader as old\nwait until old caught up within 2s; cut old+n2 from others")
 	f.Fuzz(func(t *testing.T, text string) {
@@ -130,6 +151,8 @@ func (c fiveNodes) Leader() (string, error) {
 	}
 	return c.leader, nil
 }
+
+func (c fiveNodes) LatestLeader() string { return c.leader }
 
 func TestResolve(t *testing.T) {
 	for seed := range uint64(20) {

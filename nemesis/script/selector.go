@@ -50,6 +50,8 @@ type Cluster interface {
 	Nodes() []string
 	// Leader returns the current leader, or an error if there is none.
 	Leader() (string, error)
+	// LatestLeader returns the node that was last known to lead. It does not wait for an election.
+	LatestLeader() string
 	Shuffle(n int, swap func(i, j int))
 }
 
@@ -97,8 +99,7 @@ func (r *Resolver) term(term string, free []string, size int) ([]string, error) 
 	case Follower:
 		return r.followers(free, 1)
 	case Followers:
-		leader, err := r.cluster.Leader()
-		return except(free, []string{leader}), err
+		return except(free, []string{r.cluster.LatestLeader()}), nil
 	case Minority:
 		return r.followers(free, (total-1)/2-size)
 	case Majority:
@@ -120,11 +121,7 @@ func (r *Resolver) followers(free []string, count int) ([]string, error) {
 	if count <= 0 {
 		return nil, nil
 	}
-	leader, err := r.cluster.Leader()
-	if err != nil {
-		return nil, err
-	}
-	candidates := r.shuffled(except(free, []string{leader}))
+	candidates := r.shuffled(except(free, []string{r.cluster.LatestLeader()}))
 	unnamed := candidates
 	for _, named := range r.names {
 		unnamed = except(unnamed, named)

@@ -18,15 +18,10 @@ type Candidate struct {
 	simplified int // how many simplifications led to it
 }
 
-// Size returns the number of faults. Each crash point hit, each action of a round and each step of a script counts as
-// one.
+// Size returns the number of faults. Each crash point hit and each step of a script counts as one.
 func (c Candidate) Size() (size int) {
 	for _, p := range c.Faults {
-		if p.Round != nil {
-			size += max(1, roundSize(p))
-		} else {
-			size += max(1, len(replay.Hits(p)), p.Steps().Size())
-		}
+		size += max(1, len(replay.Hits(p)), p.Steps().Size())
 	}
 	return size
 }
@@ -118,7 +113,7 @@ func (s *Search) reductions(best Candidate) (all []Candidate) {
 	}
 	if !s.Exact {
 		all = slices.Concat(withoutIdleTime(best), fewerHits(best, s.First.Points), all,
-			smallerRounds(best, s.First.Points), s.simplifications(best), s.omissions(best))
+			s.simplifications(best), s.omissions(best))
 	}
 	all = append(all, shorterScripts(best)...)
 	return slices.DeleteFunc(all, func(c Candidate) bool { return !s.better(c, best) })

@@ -5,6 +5,7 @@ import (
 
 	"coup/internal/campaign/replay"
 	"coup/nemesis"
+	"coup/nemesis/script"
 )
 
 // simplifications returns the candidates with as many faults as c, of which one is simpler: it hits one node instead
@@ -15,7 +16,8 @@ func (s *Search) simplifications(c Candidate) (all []Candidate) {
 	for i, p := range c.Faults {
 		fault, _ := nemesis.Find(p.Fault)
 		kills = kills || slices.Contains(fault.Wants(), nemesis.OfDeath) || p.Restarts()
-		needsDisks = needsDisks || p.CrashHits != nil || p.Round.Crashes() > 0 || fault.Class == nemesis.ClassDisk
+		needsDisks = needsDisks || p.CrashHits != nil || p.Steps().Has(script.CrashAt, script.StallAt) ||
+			fault.Class == nemesis.ClassDisk
 		hits := replay.Hits(p)
 		if len(hits) == 1 && hits[0].Scope != "" {
 			one := *hits[0]
@@ -27,10 +29,7 @@ func (s *Search) simplifications(c Candidate) (all []Candidate) {
 		}
 		for _, name := range fault.Simpler(s.Nodes, len(hits) == 1 && hits[0].Scope == "") {
 			q := p
-			q.Fault, q.CrashHits, q.Conditions, q.Round = name, nil, "", nil
-			all = append(all, c.with(i, q))
-		}
-		for _, q := range p.FewerConditions() {
+			q.Fault, q.CrashHits, q.Script = name, nil, ""
 			all = append(all, c.with(i, q))
 		}
 	}

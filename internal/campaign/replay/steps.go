@@ -35,16 +35,10 @@ func Steps(faults []nemesis.Planned, own []nemesis.Fault, powerLoss bool) []Step
 		if len(hits) > 0 {
 			continue
 		}
-		if set, err := nemesis.ParseConditions(p.Conditions); err == nil {
-			steps = append(steps, Step{ID: p.ID, Fault: p.Fault, Text: describeCombination(p, set, follows, powerLoss)})
-		}
-		if p.Round != nil {
-			steps = append(steps, roundSteps(p, powerLoss)...)
-		}
 		for _, line := range p.Steps().Lines() {
 			steps = append(steps, Step{ID: p.ID, Fault: p.Fault, Text: line})
 		}
-		if p.Round != nil || p.Conditions != "" || p.Script != "" {
+		if p.Script != "" {
 			continue
 		}
 		fault, _ := nemesis.Find(p.Fault)
@@ -62,41 +56,6 @@ func Steps(faults []nemesis.Planned, own []nemesis.Fault, powerLoss bool) []Step
 		steps = append(steps, Step{ID: p.ID, Fault: p.Fault, Text: text + ". " + healing(p, fault, kills)})
 	}
 	return steps
-}
-
-// describeCombination lists the conditions in the order in which the fault causes them.
-func describeCombination(p nemesis.Planned, set nemesis.ConditionSet, follows, powerLoss bool) string {
-	node, kill := "one node", "kill and restart that node"
-	if p.State != nil && p.State.Target == nemesis.RoleLeader {
-		node = "the leader"
-	} else if p.State != nil && p.State.Target == nemesis.RoleFollower {
-		node = "a follower"
-	}
-	if slices.Contains(set.Conditions, nemesis.Lagging) {
-		kill += " or one of its peers"
-	}
-	if powerLoss {
-		kill += ", discarding unsynced data as in a power loss"
-	}
-	var actions []string
-	for _, step := range []struct {
-		condition nemesis.Condition
-		action    string
-	}{
-		{nemesis.HeldRequest, "hold some requests in the network until their clients give up"},
-		{nemesis.Lagging, "partition that node until it has missed writes"},
-		{nemesis.Reconfigured, "remove another follower from the members"},
-		{nemesis.Snapshotted, "wait for a snapshot"},
-		{nemesis.MidElection, "partition all nodes until they start an election"},
-		{nemesis.Restarted, kill},
-		{nemesis.InMaintenance, "run " + set.Operation + " repeatedly"},
-	} {
-		if slices.Contains(set.Conditions, step.condition) {
-			actions = append(actions, step.action)
-		}
-	}
-	return fmt.Sprintf("%s, and %s. Then undo what still holds, one thing at a time (%s=%s).",
-		capitalize(when(p, follows)+"choose "+node), strings.Join(actions, "; "), p.Fault, set)
 }
 
 func when(p nemesis.Planned, follows bool) string {

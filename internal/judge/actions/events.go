@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"coup/checker/record"
-	"coup/internal/faultspec"
 	"coup/nemesis"
 )
 
@@ -43,7 +42,7 @@ func Injections(events []nemesis.Event) (all []Injection) {
 		for _, part := range whole.Heal.Actions() {
 			in := InRound(part)
 			in.Within = whole.Name
-			if part.Actor == nemesis.SteeringActor {
+			if part.Summarized {
 				in.Former = &sum
 				in.Observed = sum.Observed
 				in.ObservedAt = sum.ObservedAt
@@ -73,40 +72,28 @@ func pair(events []nemesis.Event) (all []Injection) {
 	return all
 }
 
-// InRound returns an action of a round. Those that resemble no single fault are recorded under the round's name.
+// InRound returns an action of a script.
 func InRound(a nemesis.RoundAction) Injection {
-	in := Injection{Operation: a.Operation, Install: a.Install, Heal: a.Heal}
-	switch e := a.Install; {
-	case a.Operation != "":
-		in.Name = a.Operation
+	in := Injection{Name: cmp.Or(a.Operation, a.Name, a.Install.Fault), Operation: a.Operation, Install: a.Install,
+		Heal: a.Heal}
+	if a.Operation != "" {
 		in.Install.Fault = nemesis.UnderLoad.Of(a.Operation)
-	case !nemesis.Recorded(e).Combines():
-		in.Name = e.Fault
-	case e.Connections != nil || e.Effect.Network != faultspec.NetworkIntact:
-		in.Name = "hold-messages"
-	case len(e.Targets) == 0:
-		in.Name = StopClients
-	default:
-		in.Name = "remove-member"
+	}
+	if a.Name == nemesis.RemoveMember || a.Name == nemesis.TransferLeadership {
 		in.Class = nemesis.ClassMembership
 	}
 	in.Class = cmp.Or(in.Class, nemesis.Recorded(in.Install).Class)
 	return in
 }
 
-// StopClients is the name of the only action that leaves the nodes alone.
-const StopClients = "stop-clients"
-
 // sumOf gives a round the events of a single fault with its gravest effect.
 func sumOf(in Injection) Injection {
-	round := in.Heal.Combination
+	round := cmp.Or(in.Heal.Combination.Summary, new(nemesis.ActionSummary))
 	killed := slices.Sorted(maps.Keys(round.Killed))
 	in.Opaque = true
-	in.ObservedAt = round.Peak
-	for _, o := range round.Observed {
-		in.Observed = append(in.Observed, o.Evidence)
-	}
-	in.Operation = round.Set().Operation
+	in.Observed = round.Observed
+	in.ObservedAt = round.ObservedAt
+	in.Operation = round.Operation
 	in.Install.Links = in.Heal.Links
 	in.Install.Targets = slices.Concat(in.Install.Targets, nemesis.Without(killed, in.Install.Targets...))
 	in.Heal.Processes = round.Killed

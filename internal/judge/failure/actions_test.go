@@ -22,13 +22,13 @@ import (
 func steeredRound() []nemesis.Event {
 	action := func(fault string, from, to time.Duration, o nemesis.Outcome) nemesis.RoundAction {
 		o.Result = nemesis.ResultInstalled
-		return nemesis.RoundAction{Actor: nemesis.SteeringActor,
+		return nemesis.RoundAction{Summarized: true,
 			Install: nemesis.Event{Fault: fault, Phase: nemesis.Install, Start: from, End: from, Outcome: o},
 			Heal: nemesis.Event{Fault: fault, Phase: nemesis.Heal, Start: to, End: to,
 				Outcome: nemesis.Outcome{Result: nemesis.ResultHealed}}}
 	}
 	killed := map[string]cluster.ProcessState{"n1": {State: "dead"}}
-	round := &nemesis.Combination{Requested: "lagging+restarted", Killed: killed, Actions: []nemesis.RoundAction{
+	round := &nemesis.Combination{Summary: &nemesis.ActionSummary{Killed: killed}, Actions: []nemesis.RoundAction{
 		action("split", 2*time.Second, 4*time.Second, nemesis.Outcome{Targets: []string{"n3"}}),
 		action("kill-node", 8*time.Second, 9*time.Second, nemesis.Outcome{Targets: []string{"n1"}, Processes: killed})}}
 	whole := action(nemesis.CombinationFault, time.Second, 10*time.Second, nemesis.Outcome{Targets: []string{"n2"}})

@@ -59,7 +59,7 @@ func joinFaults(events []nemesis.Event) []*fault { return faultsOf(actions.Injec
 
 func faultsOf(injections []actions.Injection) (faults []*fault) {
 	for _, in := range injections {
-		if in.Within == "" || in.Name != actions.StopClients {
+		if in.Within == "" || in.Name != nemesis.StopClients {
 			faults = append(faults, newFault(in))
 		}
 	}

@@ -243,7 +243,6 @@ func (v *verifier) heal() {
 	}
 	if v.fault().RecordsActions() {
 		v.combined()
-		installed = atPeak(installed, v.Combination)
 	}
 	if v.fault().Maintenance() != "" && v.Untested == "" && !nemesis.AnySucceeded(installed.Maintenance) {
 		v.needs(nemesis.OfMaintenance)

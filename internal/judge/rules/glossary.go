@@ -15,7 +15,7 @@ var glossary = []term{
 	{"cell", "One test of a batch, as in a cell of a test matrix."},
 	{"check first", "A mistake in your client or setup that would look like this failure."},
 	{"client program", "A small program that sends coup's operations to your system."},
-	{"combination", "Conditions that hold at once, such as a lagging node during an election."},
+	{"combination", "The fault that plays a random script, in which several faults overlap."},
 	{"configuration", "The settings that keep equal failures apart in the record, such as the guarantee."},
 	{"confirmation", "A repetition of a failure without the condition that made it doubtful. If enough of them " +
 		"pass, the failure is ruled out."},
@@ -29,7 +29,7 @@ var glossary = []term{
 	{"doubt", "A rule that makes a failure inconclusive, because the system may not be to blame."},
 	{"effect", "What a fault declares that it may do to files, processes, the network and the quorum."},
 	{"environment", "Where nodes run: in namespaces, containers, pods, remote machines or a simulator."},
-	{"episode", "A fault, and those with which a strategy follows it up during the recovery."},
+	{"episode", "A script or a single fault, and the faults that follow it up during the recovery."},
 	{"excuse", "A period in which a node may exit, log a crash or not serve, for example while there is no " +
 		"quorum."},
 	{"failover", "The replacement of a leader or primary. Its write outage is the time in which no write succeeded, " +
@@ -79,7 +79,6 @@ var glossary = []term{
 	{"reproducer", "The stored run of a failure, which later batches replay."},
 	{"required fault", "A fault without which a run cannot pass."},
 	{"revealed by", "The later restart at which the suspect's damage showed."},
-	{"round", "A script of overlapping faults, which are healed together."},
 	{"schedule", "The choice of which fault comes when. The default one adapts to the cluster."},
 	{"scope", "The part of a verdict that lists what was tested, and what was not."},
 	{"script", "A list of faults and waits, one step a line, which `--faults script=FILE` plays."},
@@ -120,16 +119,6 @@ var guarantees = []term{
 	{"unsynced-loss", "A power loss may lose the latest writes. With `=2s`, it may lose at most 2 s of them."},
 }
 
-// conditions defines what a combination can consist of, apart from maintenance.
-var conditions = []term{
-	{"lagging", "A node is partitioned, and has missed writes."},
-	{"restarted", "A node has just restarted."},
-	{"snapshotted", "A node has just made a snapshot."},
-	{"mid-election", "The nodes have lost their leader, and have not elected another."},
-	{"held-request", "A client has given up on a request that has yet to arrive."},
-	{"reconfigured", "A member has just been removed."},
-}
-
 // otherForms maps further words of verdicts and reports to the terms that explain them.
 var otherForms = map[string]string{
 	"additional cluster": "worker",
@@ -139,7 +128,7 @@ var otherForms = map[string]string{
 	"bisect":             "minimize",
 	"cause":              "suspect",
 	"checked":            "scope",
-	"combined":           "combination",
+	"overlapped":         "combination",
 	"commits":            "record of failures",
 	"crash":              "processes",
 	"detail":             "scope",
@@ -172,7 +161,6 @@ var otherForms = map[string]string{
 	"not seen":           "not tested",
 	"note":               "scope",
 	"open":               "record of failures",
-	"pairs":              "combination",
 	"partly checked":     "crash image",
 	"proof":              "counterexample",
 	"rate":               "record of failures",
@@ -189,7 +177,6 @@ var otherForms = map[string]string{
 	"staleness":          "guarantee",
 	"strategy":           "episode",
 	"symptom":            "failure",
-	"triples":            "combination",
 	"try":                "next",
 	"unconfirmed":        "confirmation",
 	"visualized":         "Porcupine",

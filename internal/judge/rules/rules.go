@@ -35,7 +35,6 @@ type Kind string
 const (
 	Verdict   Kind = "Verdicts"
 	Term      Kind = "Glossary"
-	Condition Kind = "Conditions of a combination"
 	Guarantee Kind = "Guarantees"
 	Checker   Kind = "Checkers"
 	Outcome   Kind = "Operation outcomes"
@@ -52,7 +51,7 @@ const (
 
 // The kinds that each page of the manual lists. Verdicts and guarantees have pages of their own.
 var (
-	OfGlossary  = []Kind{Term, Condition, Outcome, Error}
+	OfGlossary  = []Kind{Term, Outcome, Error}
 	OfAnySystem = []Kind{Checker, Excuse, Doubt, Anomaly, Level}
 	OfRaftnode  = []Kind{Safety, Liveness}
 )
@@ -78,7 +77,7 @@ func All() []Rule {
 	for _, signature := range slices.Sorted(maps.Keys(titles)) {
 		rules = append(rules, Rule{Name: signature, Kind: Signature, Meaning: strings.Join(titles[signature], ". ") + "."})
 	}
-	return slices.Concat(rules, rulesOf(Term, glossary), rulesOf(Condition, conditions), rulesOf(Guarantee, guarantees))
+	return slices.Concat(rules, rulesOf(Term, glossary), rulesOf(Guarantee, guarantees))
 }
 
 func rulesOf(kind Kind, terms []term) (rules []Rule) {

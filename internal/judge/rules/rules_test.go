@@ -103,7 +103,6 @@ func printedLabels(t *testing.T) (labels []string) {
 		"results/overview/*.go":      `\bfact\(`,
 		"results/failurerecord/*.go": `\bState = `,
 		"../checker/guarantee/*.go":  `\t\t\{`,
-		"../nemesis/condition.go":    `\bCondition = `,
 		"../checker/*/*.go":          `\b(?:NoteSchedule|LeaderExit) += `,
 	} {
 		label := regexp.MustCompile(`(?:` + before + `)"([a-z -]+)"`)
@@ -128,7 +127,7 @@ func printedLabels(t *testing.T) (labels []string) {
 func TestGlossaryIsUpToDate(t *testing.T) {
 	labels := printedLabels(t)
 	require.Subset(t, labels, []string{"injected", "less likely", "repeat", "last good", "back", "sticky",
-		"mid-election", "schedule"})
+		"episodes", "schedule"})
 	for _, label := range labels {
 		_, found := Find(label)
 		assert.True(t, found, "%q needs a row in glossary.go", label)

@@ -68,9 +68,17 @@ func Minimized(dir string) Format {
 }
 
 // SimulatedTest returns the format of test.json, for the run in dir. Version 1 left the schedule and the test binary to
-// run.json.
+// run.json. Version 2 had rounds.
 func SimulatedTest(dir string) Format {
-	return Format{Version: 2, field: "version", unnumbered: true, convert: func(test jsonObject, _ int) error {
+	return Format{Version: 3, field: "version", unnumbered: true, convert: func(test jsonObject, version int) error {
+		defer func() {
+			for _, entry := range valueAt[[]any](test, "schedule") {
+				convertRound(valueAt[jsonObject](entry))
+			}
+		}()
+		if version > 1 {
+			return nil
+		}
 		run, err := storedRunIn(dir)
 		if err != nil {
 			return err

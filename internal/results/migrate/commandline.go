@@ -135,6 +135,12 @@ func (f flag) rename(name string) {
 // aimedAtLeader matches an item such as kill=leader, which is now written kill-leader.
 var aimedAtLeader = regexp.MustCompile(`^([ ']*(?i:kill|pause|isolate)) *= *leader *([:'].*)?$`)
 
+// namedConditions matches an item such as combination=lagging+restarted.
+var namedConditions = regexp.MustCompile(`^([ ']*(?i:combination)) *=[^:']*`)
+
+// withoutConditions removes the value of that item. Its random scripts have such conditions among others.
+func withoutConditions(item string) string { return namedConditions.ReplaceAllString(item, "$1") }
+
 // faultList converts the value of --faults.
 func faultList(system, stored string) string {
 	items := strings.Split(stored, ",")
@@ -142,7 +148,7 @@ func faultList(system, stored string) string {
 		if _, name, _ := splitItem(item); isRaftnodeSystem(system) || name == "rest" { // every system had that group
 			item = FaultName(item)
 		}
-		items[i] = aimedAtLeader.ReplaceAllString(item, "${1}-leader${2}")
+		items[i] = aimedAtLeader.ReplaceAllString(withoutConditions(item), "${1}-leader${2}")
 	}
 	return strings.Join(items, ",")
 }

@@ -14,7 +14,7 @@
 //	minimized.json          schema                  2
 //	replay.json             schema                  1
 //	clusters.json           schema                  3
-//	test.json               version                 2
+//	test.json               version                 3
 //	windows.jsonl           schema, in each line    3
 //	course.json, past.json  schema                  2
 //	batch.json, sweep.json  schema                  2

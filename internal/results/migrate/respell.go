@@ -20,6 +20,7 @@ func respell(value any, system string) {
 			value[key] = respellField(key, field, system)
 		}
 		addDisruptionsTo(value)
+		convertRound(value)
 	}
 }
 

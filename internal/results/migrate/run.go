@@ -24,7 +24,7 @@ const RunSchema = 1
 //   - Version 0 stores the findings about exits, logs and deadlines in run.json.
 //   - Version 2, from release 0.7.0 to 0.10.0, has incidents.jsonl.
 //   - Version 3 has today's names of faults and flags. It stores the facts that earlier versions may have only in
-//     sentences, and the effect, kind and load of each fault.
+//     sentences, the effect, kind and load of each fault, and scripts in the place of rounds.
 const RunVersion = 3
 
 // A Run converts the files of one run directory.
@@ -142,7 +142,9 @@ func (r Run) convertInfo(f *runFile) {
 	convertField(f, "image_failures", func(stored *[]storedImageFailure) {
 		for i := range *stored {
 			image := &(*stored)[i]
-			r.Faults(image.Events)
+			for at, e := range r.Faults(image.Events) {
+				image.Events[at] = Event{Event: e}
+			}
 			markFirstStart(&image.Failure)
 			images = append(images, image.Failure)
 		}
@@ -175,7 +177,7 @@ func withLoads(options json.RawMessage) json.RawMessage {
 // A storedImageFailure is an element of image_failures in run.json.
 type storedImageFailure struct {
 	checker.Failure
-	Events []nemesis.Event `json:"events"`
+	Events []Event         `json:"events"`
 	Trials json.RawMessage `json:"trials,omitempty"`
 }
 

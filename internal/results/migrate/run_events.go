@@ -12,25 +12,25 @@ import (
 	"coup/nemesis/strategy"
 )
 
-// Faults converts the events of faults.jsonl, in place.
-func (r Run) Faults(events []nemesis.Event) {
-	if r.version == RunVersion {
-		return
-	}
-	for i := range events {
+// Faults returns today's form of the lines of faults.jsonl.
+func (r Run) Faults(stored []Event) []nemesis.Event {
+	events := slices.Grow([]nemesis.Event(nil), len(stored))
+	for i, line := range stored {
+		events = append(events, line.current())
+		if r.version == RunVersion {
+			continue
+		}
 		e := &events[i]
 		addKind(e)
 		e.Fault = r.faultName(e.Fault)
 		e.FirstStart = e.FirstStart || e.ID < 0
 		readSentences(&e.Outcome)
-		if round := e.Combination; round != nil && e.Phase == nemesis.Heal {
-			e.Opaque = round.Requested != "" && len(round.Actions) == 0 // the first rounds recorded no actions
-		}
 		if e.Phase == nemesis.Install {
 			e.Effect = nemesis.EffectOf(*e)
 			e.Load = loadOf(nemesis.Planned{Fault: e.Fault, Brief: e.Brief, Follows: e.Follows, Load: e.Load})
 		}
 	}
+	return events
 }
 
 // addKind gives a kind to a custom fault that only the output of its proof command marks as such.

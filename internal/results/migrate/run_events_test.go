@@ -31,9 +31,7 @@ func TestStoredHashesOpen(t *testing.T) {
 
 func TestFaultEventsGetTheFactsThatTheyLack(t *testing.T) {
 	convert := func(version int, e nemesis.Event) nemesis.Event {
-		events := []nemesis.Event{e}
-		OpenRun(t.TempDir(), version).Faults(events)
-		return events[0]
+		return OpenRun(t.TempDir(), version).Faults([]Event{{Event: e}})[0]
 	}
 	stored := nemesis.Event{ID: -1, Fault: "kill-node", Phase: nemesis.Install, Brief: true,
 		Outcome: nemesis.Outcome{Reason: "n1: it was still running 5s after SIGTERM, and was killed"}}
@@ -54,15 +52,4 @@ func TestFaultEventsGetTheFactsThatTheyLack(t *testing.T) {
 			require.Equal(t, want, convert(2, healed).StepError())
 		}
 	}
-}
-
-func TestARoundWithoutActionsIsOpaque(t *testing.T) {
-	heal := func(actions ...nemesis.RoundAction) nemesis.Event {
-		return nemesis.Event{Phase: nemesis.Heal,
-			Outcome: nemesis.Outcome{Combination: &nemesis.Combination{Requested: "lagging", Actions: actions}}}
-	}
-	events := []nemesis.Event{heal(), heal(nemesis.RoundAction{})}
-	OpenRun(t.TempDir(), 2).Faults(events)
-	require.True(t, events[0].Opaque)
-	require.False(t, events[1].Opaque)
 }

@@ -19,7 +19,7 @@ func Options(stored json.RawMessage) json.RawMessage {
 	before, _ := json.Marshal(options) // what was decoded can be encoded
 	renameOption(options, "max_reign_ns", "max_leadership_ns")
 	system, _ := options["system"].(string)
-	fault := func(name string) string { return FaultNameOf(system, name) }
+	fault := func(name string) string { return FaultNameOf(system, withoutConditions(name)) }
 	for key, convert := range map[string]func(string) string{
 		"consistency": Consistency,
 		"faults":      fault,
@@ -36,6 +36,7 @@ func Options(stored json.RawMessage) json.RawMessage {
 		for _, step := range steps {
 			planned, _ := step.(map[string]any)
 			convertOption(planned, "fault", fault)
+			convertRound(planned)
 		}
 	}
 	share, _ := options["share"].(map[string]any)

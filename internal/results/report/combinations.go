@@ -1,40 +1,41 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"coup/checker/record"
-	"coup/nemesis"
+	"coup/internal/format"
 )
 
-// CombinationLines describes the coverage of combinations: the totals, and then the pairs and triples that are missing,
-// or those that were reached if they are fewer. It returns nil if c is nil.
-func CombinationLines(c *record.Combinations) (lines []ScopeLine) {
+// shownSituations is how many situations a line names.
+const shownSituations = 6
+
+// CombinationLines counts the episodes of a run, and names their most frequent situations. It returns nil if c is nil.
+func CombinationLines(c *record.Combinations) []ScopeLine {
 	if c == nil {
 		return nil
 	}
-	var conditions []nemesis.Condition
-	for _, name := range c.Conditions {
-		conditions = append(conditions, nemesis.Condition(name))
+	situations := slices.SortedFunc(maps.Keys(c.Reached), func(a, b string) int {
+		return cmp.Or(cmp.Compare(c.Reached[b], c.Reached[a]), cmp.Compare(a, b))
+	})
+	var parts []string
+	if c.Episodes > 0 {
+		parts = append(parts, format.Of(c.Episodes, "script")+" played")
 	}
-	var totals, reached, missing []string
-	for i, kind := range []string{"pairs", "triples"} {
-		tuples := slices.DeleteFunc(nemesis.Tuples(conditions), func(t string) bool { return strings.Count(t, "+") != i+1 })
-		left := slices.DeleteFunc(slices.Clone(tuples), func(t string) bool { return c.Reached[t] > 0 })
-		if len(tuples) > 0 {
-			totals = append(totals, fmt.Sprintf("%d of %d %s", len(tuples)-len(left), len(tuples), kind))
-		}
-		reached, missing = append(reached, nemesis.Without(tuples, left...)...), append(missing, left...)
+	if len(situations) == 0 {
+		return []ScopeLine{{"episodes", strings.Join(append(parts, "no faults overlapped"), "; ")}}
 	}
-	text := fmt.Sprintf("%s of the conditions %s", strings.Join(totals, " and "), strings.Join(c.Conditions, ", "))
-	switch {
-	case len(reached) == 0 || len(missing) == 0:
-	case len(reached) < len(missing):
-		text += "; reached: " + strings.Join(reached, ", ")
-	default:
-		text += "; not reached: " + strings.Join(missing, ", ")
+	var counts []string
+	for _, situation := range situations[:min(shownSituations, len(situations))] {
+		counts = append(counts, fmt.Sprintf("%s (%d)", situation, c.Reached[situation]))
 	}
-	return []ScopeLine{{"combined", text}}
+	if more := len(situations) - shownSituations; more > 0 {
+		counts = append(counts, fmt.Sprintf("and %d more", more))
+	}
+	parts = append(parts, "overlapped: "+strings.Join(counts, ", "))
+	return []ScopeLine{{"episodes", strings.Join(parts, "; ")}}
 }

@@ -3,6 +3,7 @@ package report
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -13,28 +14,26 @@ import (
 	"coup/nemesis"
 )
 
-func combinedScope(requested string, observed ...nemesis.Condition) *record.Scope {
-	c := &nemesis.Combination{Requested: requested}
-	for _, condition := range observed {
-		c.Observed = append(c.Observed, nemesis.ObservedCondition{Condition: condition})
+// scopeOfScript returns the scope of a run with one script, whose actions last a second each.
+func scopeOfScript(starts map[string]time.Duration) *record.Scope {
+	c := new(nemesis.Combination)
+	for fault, start := range starts {
+		c.Actions = append(c.Actions, nemesis.RoundAction{
+			Install: nemesis.Event{Fault: fault, Start: start, Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled}},
+			Heal:    nemesis.Event{End: start + time.Second, Outcome: nemesis.Outcome{Result: nemesis.ResultHealed}}})
 	}
-	planned := &record.Combinations{Conditions: []string{"lagging", "restarted", "maintenance"}}
-	r := rundir.Record{Info: rundir.Info{Scope: record.Scope{Combinations: planned}},
-		Faults: []nemesis.Event{{}, {Outcome: nemesis.Outcome{Combination: c}}}}
+	r := rundir.Record{Faults: []nemesis.Event{{}, {Outcome: nemesis.Outcome{Combination: c}}}}
 	result := judge.Verdict(context.Background(), r, judge.Options{Quick: true})
 	return &result.Evidence.Scope
 }
 
-func TestOnlyObservedConditionsAreReportedAsCombined(t *testing.T) {
-	first := combinedScope("lagging+restarted+in-compact", nemesis.Restarted, nemesis.Lagging)
-	require.Contains(t, ScopeLines(first, false), ScopeLine{"combined",
-		"1 of 3 pairs and 0 of 1 triples of the conditions lagging, restarted, maintenance; reached: lagging+restarted"})
-	require.Empty(t, ScopeLines(first, true))
+func TestOnlyActionsThatOverlapAreASituation(t *testing.T) {
+	first := scopeOfScript(map[string]time.Duration{"split": 0, "kill-node": time.Second, "pause": 5 * time.Second})
+	require.Contains(t, ScopeLines(first, false), ScopeLine{"episodes", "1 script played; overlapped: crash+partition (1)"})
 
-	both := first.Merge(combinedScope("lagging+in-compact", nemesis.Lagging, nemesis.InMaintenance)).Merge(first)
-	require.Equal(t, map[string]int{"lagging+restarted": 2, "lagging+maintenance": 1}, both.Combinations.Reached)
-	require.Contains(t, CombinationLines(both.Combinations)[0].Text,
-		"not reached: restarted+maintenance, lagging+restarted+maintenance")
+	all := first.Merge(scopeOfScript(map[string]time.Duration{"split": 0, "pause": 0})).Merge(first)
+	require.Equal(t, []ScopeLine{{"episodes", "3 scripts played; overlapped: crash+partition (2), partition+pause (1)"}},
+		CombinationLines(all.Combinations))
 }
 
 // Catches a cluster that gets no time to reconnect, or for a slow start, after a combination.
@@ -43,7 +42,7 @@ func TestTheRecoveryFromACombinationAllowsForItsEffects(t *testing.T) {
 		{ID: 1, Fault: nemesis.CombinationFault, Phase: nemesis.Install, Outcome: nemesis.Outcome{Targets: []string{"n1"}}},
 		{ID: 1, Fault: nemesis.CombinationFault, Phase: nemesis.Heal, Outcome: nemesis.Outcome{Result: nemesis.ResultHealed,
 			Crashes: 1, Links: []cluster.Link{{From: "n1", To: "n2"}}, Combination: &nemesis.Combination{
-				Killed: map[string]cluster.ProcessState{"n2": {State: "dead"}}}}}})
+				Summary: &nemesis.ActionSummary{Killed: map[string]cluster.ProcessState{"n2": {State: "dead"}}}}}}})
 	require.NoError(t, err)
 	require.Equal(t, []record.Link{{From: "n1", To: "n2"}}, faults[0].Cut)
 	require.Equal(t, []string{"n2"}, faults[0].Restarted, "the kill may hit a peer of the target")

@@ -79,8 +79,7 @@ func read(dir string, info Info) Record {
 func (r *Record) readBesideHistory() {
 	stored := migrate.OpenRun(r.Dir, r.Info.RecordVersion)
 	stored.Operations(r.Ops)
-	r.Faults = readPart[nemesis.Event](r, FileFaults)
-	stored.Faults(r.Faults)
+	r.Faults = stored.Faults(readPart[migrate.Event](r, FileFaults))
 	r.Observations = migrate.Observations(readPart[migrate.Observation](r, FileObservations))
 	if r.Info.Lines[FileLooks] > 0 || isThere(filepath.Join(r.Dir, FileLooks)) {
 		r.Looks = readPart[record.Look](r, FileLooks)
@@ -130,9 +129,8 @@ func LoadFaults(dir string) (Info, []nemesis.Event, error) {
 	if err != nil {
 		return Info{}, nil, err
 	}
-	events, _, err := ReadLines[nemesis.Event](filepath.Join(dir, FileFaults))
-	migrate.OpenRun(dir, info.RecordVersion).Faults(events)
-	return info, events, err
+	events, _, err := ReadLines[migrate.Event](filepath.Join(dir, FileFaults))
+	return info, migrate.OpenRun(dir, info.RecordVersion).Faults(events), err
 }
 
 // LoadInfo reads the run.json in dir.

@@ -13,6 +13,7 @@ import (
 	"coup/cluster"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/script"
 	"coup/systems"
 	"coup/workload"
 )
@@ -114,7 +115,7 @@ func (p *Plan) fitFaults(r Request) (err error) {
 	if r.Selection, err = r.Selection.FitMaintenance(cmp.Or(p.Options.Workload, workload.Default), onRequest); err != nil {
 		return &systems.OptionError{Option: "faults", Problem: err.Error()}
 	}
-	if err := checkCombinedOperation(r); err != nil {
+	if err := checkScriptedOperations(r); err != nil {
 		return &systems.OptionError{Option: "faults", Problem: err.Error()}
 	}
 	// Nobody knows in advance how long a user's command and the recovery from it will take.
@@ -143,19 +144,18 @@ func (p *Plan) fitFaults(r Request) (err error) {
 	return err
 }
 
-// checkCombinedOperation returns an error if a combination names a maintenance operation that the system lacks.
-func checkCombinedOperation(r Request) error {
+// checkScriptedOperations returns an error if a script names a maintenance operation that the system lacks.
+func checkScriptedOperations(r Request) error {
 	declared := nemesis.MaintenanceAmong(systems.Faults(r.System))
-	for _, f := range r.Selection.Faults() {
-		set, _ := nemesis.ParseConditions(f.Value.Now)
-		if !f.Combines() || set.Operation == "" || slices.Contains(declared, set.Operation) {
+	for _, step := range cmp.Or(r.Selection.Script(), new(script.Script)).Steps {
+		if step.Operation == "" || slices.Contains(declared, step.Operation) {
 			continue
 		}
 		hint := ": it declares none"
 		if len(declared) > 0 {
 			hint = ": use " + strings.Join(declared, " or ")
 		}
-		return fmt.Errorf("%s: the system has no maintenance operation %q%s", f.Name, set.Operation, hint)
+		return fmt.Errorf("%s: the system has no maintenance operation %q%s", nemesis.ScriptFault, step.Operation, hint)
 	}
 	return nil
 }

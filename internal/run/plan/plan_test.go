@@ -156,8 +156,8 @@ func TestAStallMayBlockUnlessItIsNamedOrTheSystemSurvivesIt(t *testing.T) {
 	require.Empty(t, mayBlock("stall-leader", false))
 }
 
-func TestACombinationNeedsTheOperationThatItNames(t *testing.T) {
-	r := request(t, "combination=lagging+in-compcat")
+func TestAScriptNeedsTheOperationThatItNames(t *testing.T) {
+	r := request(t, "script=run compcat on leader")
 	_, err := Make(r)
 	require.ErrorContains(t, err, `no maintenance operation "compcat": it declares none`)
 
@@ -166,7 +166,7 @@ func TestACombinationNeedsTheOperationThatItNames(t *testing.T) {
 	_, err = Make(r)
 	require.ErrorContains(t, err, `no maintenance operation "compcat": use compact`)
 
-	r.Selection = request(t, "combination=lagging+in-compact").Selection
+	r.Selection = request(t, "script=run compact on leader").Selection
 	_, err = Make(r)
 	require.NoError(t, err)
 }

@@ -66,17 +66,19 @@ func (w *workloadControl) Flood(ctx context.Context, node string) int {
 }
 
 // FloodBytes implements liveness.Writer.
-func (w *workloadControl) FloodBytes(ctx context.Context, node string) {
+func (w *workloadControl) FloodBytes(ctx context.Context, node string) int {
 	if !w.CanFlood() || w.flooder.large == 0 {
-		return
+		return 0
 	}
 	var all sync.WaitGroup
-	for n := range int64(min(largeWrites, w.flooder.writers)) {
+	count := min(largeWrites, w.flooder.writers)
+	for n := range int64(count) {
 		value := history.Text(workload.EncodeValue(n+1, w.flooder.large))
 		op := workload.Op{F: history.Write, Key: w.flooder.key, Value: value, Node: node}
 		all.Go(func() { w.flooder.send(ctx, op, largeTime) })
 	}
 	all.Wait()
+	return count
 }
 
 // Fill implements liveness.Writer.

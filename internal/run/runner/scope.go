@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"coup/checker/record"
-	"coup/cluster"
-	"coup/internal/run/schedule"
 	"coup/nemesis"
 )
 
@@ -15,18 +13,6 @@ const NoteUnsyncedKept = "Killed nodes kept their unsynced writes, so a missing 
 
 // NoteAdditional is in the scope of an additional cluster.
 const NoteAdditional = "This is an additional cluster of a default run. The first cluster tests the required faults."
-
-// plannedCombinations returns the conditions that the run tries to combine, or nil.
-func plannedCombinations(spec schedule.Spec, traits cluster.Traits) *record.Combinations {
-	var names []string
-	for _, c := range spec.Conditions(traits) {
-		names = append(names, string(c))
-	}
-	if names == nil || !spec.Steers() {
-		return nil
-	}
-	return &record.Combinations{Conditions: names}
-}
 
 // scope returns what is known about the scope of the verdict before the run starts.
 func (s Setup) scope() record.Scope {

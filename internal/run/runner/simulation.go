@@ -69,7 +69,8 @@ func (r *running) startSimulation(ctx, killCtx context.Context) *loop {
 	if !r.fit() {
 		return nil
 	}
-	l := newLoop(world, r.Options, subject{nodes: names(r.cluster)}, r.Faults, r, r.Observer)
+	faults := r.Options.scriptsOn(r.cluster, r.Faults, nil)
+	l := newLoop(world, r.Options, subject{nodes: names(r.cluster)}, faults, r, r.Observer)
 	l.stop, l.kill = ctx, killCtx
 	r.stopLater(l.live.watch(r.Run, true))
 	return l

@@ -116,8 +116,7 @@ func (r *running) newRealtimeLoop(ctx, killCtx context.Context, nodes systems.Co
 	r.logs.restart()
 	o, traits := r.Options, r.System.Traits()
 	o.Isolation, o.Consistency = isolation(o, r.System), consistency(o, r.System)
-	faults := nemesis.CombiningOn(nemesis.WithMaintenance(r.crash.covered(r.Faults), systems.Faults(r.System)), r.cluster)
-	r.info.Scope.Combinations = plannedCombinations(o.Spec(faults), traits)
+	faults := o.scriptsOn(r.cluster, r.crash.covered(r.Faults), systems.Faults(r.System))
 	flood := newFlooder(world.Clients, nodes, o, r.maxValueSize())
 	l := newLoop(world, o, subject{names(r.cluster), &traits, r.capabilities(), systems.Strategies(r.System), r.Team,
 		flood != nil && traits.Leader}, faults, r, r.Observer)

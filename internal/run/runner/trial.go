@@ -32,7 +32,7 @@ func (t Trial) Play(ctx context.Context) record.Evidence {
 	records := memoryRecorders.Get().(*memoryRecorder)
 	defer records.reuse()
 	l := newLoop(t.World, t.Options, subject{nodes: names(t.World.Cluster()), capabilities: t.Capabilities},
-		t.Faults, records, nil)
+		t.Options.scriptsOn(t.World.Cluster(), t.Faults, nil), records, nil)
 	l.stop = ctx
 	evidence := record.Evidence{Plan: t.Options.Spec(t.Faults).Requirements()}
 	for _, fault := range t.Faults {

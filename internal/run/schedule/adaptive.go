@@ -22,9 +22,8 @@ type adaptive struct {
 	duties       duties
 	lastID       int
 	tour         tour
-	combiner     combiner
 	backlog      backlog
-	roundTime    time.Duration // the total of all rounds
+	scriptTime   time.Duration // the total of all scripts
 	optionalFrom time.Duration // when the first optional episode began, plus the time of later essentials
 
 	turn         *turn // the strategy of the current episode; nil for a required fault
@@ -70,8 +69,7 @@ func newAdaptive(spec Spec, run Run) *adaptive {
 		rotation: newRotation(random.Stream(spec.Seed, "adaptive schedule"), withBuiltIn(run.Strategies, spec), spec),
 		tour:     newTour(spec, run), duties: newDuties(spec),
 		maintained: map[string]bool{}, failedMaintenance: map[string]int{}}
-	a.combiner = newCombiner(spec, run)
-	if f := a.faults[nemesis.CombinationFault]; f.Combines() && f.Value.Now == "" && a.combiner.conditions == nil {
+	if f := a.faults[nemesis.CombinationFault]; f.Combines() && !f.Generates() {
 		a.rotation.drop(f.Name)
 	}
 	for fault, base := range extensions {
@@ -149,9 +147,6 @@ func (a *adaptive) nextMove(now time.Duration) (wake time.Duration) {
 	if a.inEpisode {
 		entry.Follows = a.previous.ID
 	}
-	if a.faults[move.Fault].Combines() {
-		entry.Conditions, entry.Round = a.nextRound(random.Stream(a.spec.Seed, fmt.Sprint("conditions of fault ", entry.ID)))
-	}
 	a.enqueue(a.tour.aim(entry), move.Hold)
 	a.moves, a.inEpisode, a.cued = a.moves[1:], true, 0
 	return now
@@ -188,7 +183,7 @@ func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 		return []strategy.Move{a.nextRequired()}
 	}
 	overdue := ""
-	if duty == nil && a.owesRound(now) && !a.backlog.isUrgent(now) {
+	if duty == nil && a.owesScript(now) && !a.backlog.isUrgent(now) {
 		overdue = nemesis.CombinationFault
 	} else if duty == nil {
 		overdue = a.backlog.next(a.rotation, a.end()-now)
@@ -305,8 +300,8 @@ func (a *adaptive) Injected(l *Lane, e nemesis.Event, waited time.Duration) {
 // HealAt implements Schedule.
 func (a *adaptive) HealAt(l *Lane, now time.Duration) time.Duration {
 	confirmed := l.Active.Install.End
-	if a.combining(l) && now >= a.end() && !a.hold.Tested && a.faults[l.Active.Install.Fault].Combines() {
-		return now // the remaining stages would prolong the run; a script goes on, since it may be testing progress
+	if a.combining(l) && now >= a.end()+scriptOvertime && !a.hold.Tested && a.faults[l.Active.Install.Fault].Combines() {
+		return now // a requirement that has begun is still decided; a user's script goes on to its end
 	}
 	return a.healAt(min(confirmed+a.hold.AtLeast, max(a.end(), confirmed)), now)
 }
@@ -317,8 +312,8 @@ func (a *adaptive) Healed(l *Lane, install, heal nemesis.Event) {
 	a.pacer.Healed(l, install, heal)
 	defer a.reserveBacklogTime(heal.End)
 	a.dropFailingMaintenance(install, heal)
-	if a.combiner.healed(heal.Combination); heal.Combination != nil {
-		a.roundTime += heal.End - install.Start
+	if heal.Combination != nil {
+		a.scriptTime += heal.End - install.Start
 		a.moves = append(a.repeatedMaintenance(heal), a.moves...)
 	}
 	if len(a.duties) > 0 && install.Result == nemesis.ResultInstalled && !install.Custom() {

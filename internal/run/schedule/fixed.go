@@ -73,7 +73,8 @@ func (f *fixed) Injected(l *Lane, e nemesis.Event, _ time.Duration) {
 // HealAt implements Schedule.
 func (f *fixed) HealAt(l *Lane, now time.Duration) time.Duration {
 	planned := f.start + l.current.HealAt
-	if now < planned || !f.extends(l, now) {
+	playing := l.Active.Incomplete && l.Active.Install.Combination != nil // a script decides how long it takes
+	if now < planned || !playing && !f.extends(l, now) {
 		return planned
 	}
 	l.extended = now + pollInterval - planned

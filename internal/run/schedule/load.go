@@ -30,11 +30,11 @@ func (s *loadShape) set(load strategy.Load, focusLimit time.Duration) {
 	}
 }
 
-// follow changes the load within a move that has begun with a burst.
+// follow changes the load within a move. A lull follows that move if it has had a burst.
 func (s *loadShape) follow(load strategy.Load, focusLimit time.Duration) {
-	if lullFollows := s.lullFollows; lullFollows && load != s.current {
+	if hadBurst := s.lullFollows; load != s.current {
 		s.set(load, focusLimit)
-		s.lullFollows = lullFollows
+		s.lullFollows = s.lullFollows || hadBurst
 	}
 }
 

@@ -79,7 +79,7 @@ func (p *pacer) next(now time.Duration) (*Step, time.Duration) {
 	if entry == nil {
 		return nil, at
 	}
-	f := p.faults[entry.Fault].As(*entry).AimedAt(entry.Prefer)
+	f := p.faults[entry.Fault].As(*entry).Paced(p.failover).AimedAt(entry.Prefer)
 	if f.Class == nemesis.ClassDisk && p.plans[f.Name].Optional {
 		f = f.Within(diskPatience + p.run.Traits.Restart(p.spec.Nodes) + p.run.Traits.Failover)
 	}
@@ -141,6 +141,9 @@ func (p *pacer) Healing(*Lane) { p.load.endBurst() }
 
 // Healed implements Schedule.
 func (p *pacer) Healed(_ *Lane, _, heal nemesis.Event) {
+	if heal.Combination != nil { // a script knows its targets only now
+		p.targets[heal.ID] = heal.Targets
+	}
 	p.progress = newProgress(heal.End)
 	p.load.healed(heal.End)
 }

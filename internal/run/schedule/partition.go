@@ -18,7 +18,7 @@ func longPartitionStrategies(spec Spec) []strategy.Strategy {
 		return nil
 	}
 	return []strategy.Strategy{{
-		Name: "long partition", Share: 40, Length: longPartition, Opening: -1,
+		Name: "long partition", Share: 90, Length: longPartition, Opening: -1,
 		// The leader collects entries that it must discard. The follower may fall so far behind that it needs a
 		// snapshot, and unlike a node that was killed, it still has its clients when that arrives.
 		First: []move{{Fault: "isolate-leader", Load: strategy.Focus}, {Fault: "isolate-follower"}},

@@ -1,13 +1,13 @@
 package schedule
 
 import (
+	"cmp"
 	"maps"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"coup/internal/testing/fakecluster"
 	"coup/nemesis"
 )
 
@@ -99,22 +99,37 @@ func TestASmallAdditionalClusterLeavesTheCandidatesToTheFirst(t *testing.T) {
 	}
 }
 
-// Catches rounds that claim a share of the time that slow essentials took.
-func TestRoundsLeaveMostOfTheTimeToTheOpening(t *testing.T) {
+// Catches scripts that claim a share of the time that slow essentials took.
+func TestScriptsLeaveMostOfTheTimeToTheOpening(t *testing.T) {
 	faults, err := nemesis.Parse(nemesis.Default)
 	require.NoError(t, err)
-	spec := Spec{Faults: nemesis.CombiningOn(faults, fakecluster.New(5)), Nodes: 5, Duration: time.Minute, Adaptive: true}
+	spec := Spec{Faults: faults, Nodes: 5, Duration: time.Minute, Adaptive: true}
 	a := newAdaptive(spec, Run{})
 	require.Contains(t, spec.Essentials(), a.nextEpisode(7 * time.Second)[0].Fault)
 	a.duties = nil
-	var rounds []int
+	var scripts []int
 	for second := 40; second < 60; second += 2 {
 		if a.nextEpisode(time.Duration(second) * time.Second)[0].Fault == nemesis.CombinationFault {
-			rounds = append(rounds, second)
-			a.roundTime += 5 * time.Second
+			scripts = append(scripts, second)
+			a.scriptTime += 5 * time.Second
 		}
 	}
-	require.Equal(t, []int{52}, rounds)
+	require.Equal(t, []int{52}, scripts)
+}
+
+func TestAClusterThatTheOpeningDoesNotNeedBeginsWithAScript(t *testing.T) {
+	faults, err := nemesis.Parse(nemesis.Default)
+	require.NoError(t, err)
+	owners := map[string]int{}
+	for cluster := 1; cluster <= openers+1; cluster++ {
+		claim := func(move string) bool {
+			owners[move] = cmp.Or(owners[move], cluster)
+			return owners[move] == cluster
+		}
+		a := newAdaptive(Spec{Faults: faults, Nodes: 3, Duration: time.Minute, Adaptive: true},
+			Run{Team: Team{Additional: true, Claim: claim}})
+		require.Equal(t, cluster > openers, a.nextEpisode(time.Second)[0].Fault == nemesis.CombinationFault, cluster)
+	}
 }
 
 func TestARequiredReconfigurationIsNotRepeatedAtTheEnd(t *testing.T) {
@@ -140,6 +155,9 @@ func TestTheReconfigurationYieldsToTheOpeningForAThirdOfTheRun(t *testing.T) {
 			if fault == nemesis.ConcurrentReconfig {
 				return now
 			}
+			if fault == nemesis.CombinationFault {
+				a.scriptTime += 2 * time.Second
+			}
 			a.duties.tested(fault, true)
 		}
 		return duration
@@ -150,10 +168,10 @@ func TestTheReconfigurationYieldsToTheOpeningForAThirdOfTheRun(t *testing.T) {
 	require.Less(t, beginsAt(time.Hour), 2*time.Minute, "it follows the opening")
 }
 
-func TestALateEssentialEarnsRoundsNoTime(t *testing.T) {
+func TestALateEssentialEarnsScriptsNoTime(t *testing.T) {
 	faults, err := nemesis.Parse(nemesis.Default)
 	require.NoError(t, err)
-	spec := Spec{Faults: nemesis.CombiningOn(faults, fakecluster.New(5)), Nodes: 5, Duration: time.Minute, Adaptive: true}
+	spec := Spec{Faults: faults, Nodes: 5, Duration: time.Minute, Adaptive: true}
 	a := newAdaptive(spec, Run{})
 	a.duties = a.duties[len(a.duties)-1:]
 	require.NotEqual(t, nemesis.ConcurrentReconfig, a.nextEpisode(18 * time.Second)[0].Fault)

@@ -62,6 +62,8 @@ const (
 	// shortestPartition is how long a required network fault lasts at least. Clients of the majority can test it within
 	// milliseconds, before any timeout of the other nodes has expired.
 	shortestPartition = 1500 * time.Millisecond
+	// scriptOvertime is how long a random script may outlast the run's duration, so that it reaches its tests.
+	scriptOvertime = 6 * time.Second
 	// maxMisses is how often in a row an optional fault may have no effect before the run stops spending time on it.
 	maxMisses = 2
 	// maxEssentialTries is how many episodes an essential gets before it is left to its strategy.

@@ -18,7 +18,7 @@ import (
 	"coup/nemesis"
 )
 
-// A watchedStore is a memberStore that a combination can observe. Clients write at every node that the leader reaches.
+// A watchedStore is a memberStore that a script can observe. Clients write at every node that the leader reaches.
 type watchedStore struct {
 	*memberStore
 	began  time.Time
@@ -45,9 +45,9 @@ func (s *watchedStore) Watch() nemesis.Watch {
 	return w
 }
 
-// combine plays a combination to its end, and returns its events and the violation that it has found by itself.
-func (s *memberStore) combine(conditions string, seed uint64) (events []nemesis.Event, violation error) {
-	faults, err := nemesis.Parse("combination=" + conditions)
+// combine plays a script to its end, and returns its events and the violation that it has found by itself.
+func (s *memberStore) combine(text string, seed uint64) (events []nemesis.Event, violation error) {
+	faults, err := nemesis.Parse("script=" + text)
 	require.NoError(s.t, err)
 	view := &watchedStore{memberStore: s, began: time.Now()}
 	active, installed := faults[0].Install(s.t.Context(), s, view, rand.New(rand.NewPCG(seed, 1)))
@@ -56,16 +56,18 @@ func (s *memberStore) combine(conditions string, seed uint64) (events []nemesis.
 		time.Sleep(periodic.Rest())
 	}
 	return []nemesis.Event{
-		{ID: 1, Fault: nemesis.CombinationFault, Phase: nemesis.Install, Outcome: installed},
-		{ID: 1, Fault: nemesis.CombinationFault, Phase: nemesis.Heal, Outcome: active.Heal(s.t.Context()),
+		{ID: 1, Fault: nemesis.ScriptFault, Phase: nemesis.Install, Outcome: installed},
+		{ID: 1, Fault: nemesis.ScriptFault, Phase: nemesis.Heal, Outcome: active.Heal(s.t.Context()),
 			End: time.Since(view.began)},
 	}, active.(interface{ Violation() error }).Violation()
 }
 
-func TestACombinationRemovesAMemberAndAddsItAgain(t *testing.T) {
-	others := []nemesis.Condition{nemesis.Lagging, nemesis.Restarted, nemesis.MidElection}
-	for _, conditions := range nemesis.Subsets(others, 1, len(others)) {
-		set := nemesis.ConditionSet{Conditions: append(conditions, nemesis.Reconfigured)}.String()
+// removalAndRestart lets a node restart while another is removed.
+const removalAndRestart = "choose follower as victim; remove follower; wait 500ms; crash victim; start victim; wait 1s"
+
+func TestAScriptRemovesAMemberAndAddsItAgain(t *testing.T) {
+	for _, set := range []string{removalAndRestart, removalAndRestart + "; isolate all; wait 2s",
+		"isolate follower; " + removalAndRestart, "remove leader as old; after 1s: add old"} {
 		for seed := range uint64(12) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newMemberStore(t, 4+int(seed%3), "linearizable", "", seed)
@@ -73,37 +75,42 @@ func TestACombinationRemovesAMemberAndAddsItAgain(t *testing.T) {
 				healed := events[1].Outcome
 				require.NoError(t, violation)
 				require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
-				require.Contains(t, healed.Combination.Reached(), nemesis.Reconfigured, "%s, seed %d", set, seed)
+				removal := removalIn(healed)
+				require.Equal(t, nemesis.ResultInstalled, removal.Install.Result, "%s, seed %d", set, seed)
 				require.NoError(t, healed.Membership.Check())
-				require.Equal(t, healed.Targets[0], healed.Membership.Requests[len(healed.Membership.Requests)-1].Node)
 				require.ElementsMatch(t, nemesis.IDs(s), slices.Collect(maps.Keys(s.members)))
 				require.True(t, s.Whole())
 
 				run := proof.Run{Members: nemesis.IDs(s)}
 				require.Empty(t, proof.Examine(events, run))
-				healed.Combination.Voters = run.Members
+				removal.Install.Members.Voters = run.Members
 				require.NotEmpty(t, proof.Examine(events, run), "the member is still listed")
 			})
 		}
 	}
 }
 
-func TestACombinationFindsMembersThatARestartBringsBack(t *testing.T) {
+func removalIn(healed nemesis.Outcome) nemesis.RoundAction {
+	all := healed.Combination.Actions
+	return all[slices.IndexFunc(all, func(a nemesis.RoundAction) bool { return a.Name == nemesis.RemoveMember })]
+}
+
+func TestAScriptFindsMembersThatARestartBringsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newMemberStore(t, 5, "linearizable", "takes the members from its flags", 1)
-		events, violation := s.combine("restarted+reconfigured", 1)
+		events, violation := s.combine(removalAndRestart, 1)
 		require.ErrorAs(t, violation, new(*membership.Violation))
 		require.ErrorAs(t, events[1].Membership.Check(), new(*membership.Violation))
 	})
 }
 
 // Catches a harness error for a system that never finishes the addition.
-func TestACombinationRecordsTheAdditionsThatNeverFinish(t *testing.T) {
+func TestAScriptRecordsTheAdditionsThatNeverFinish(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newMemberStore(t, 5, "stale", "", 1)
 		s.listingLag = 0
 		s.server.Membership.Add = func(context.Context, cluster.Node, cluster.Node) error { return errors.New("timeout") }
-		events, _ := s.combine("restarted+reconfigured", 1)
+		events, _ := s.combine(removalAndRestart, 1)
 		require.Equal(t, nemesis.ResultNotHealed, events[1].Result)
 		require.Greater(t, len(events[1].Membership.Requests), 1)
 		for _, r := range events[1].Membership.Requests {
@@ -113,42 +120,38 @@ func TestACombinationRecordsTheAdditionsThatNeverFinish(t *testing.T) {
 	})
 }
 
-func TestARefusedRemovalIsNotReached(t *testing.T) {
+func TestARefusedRemovalTestsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		events, _ := newMemberStore(t, 5, "linearizable", "fails", 1).combine("restarted+reconfigured", 1)
+		events, _ := newMemberStore(t, 5, "linearizable", "fails", 1).combine(removalAndRestart, 1)
 		require.Equal(t, nemesis.ResultHealed, events[1].Result, events[1].Reason)
-		require.Contains(t, events[1].Untested, "observed only restarted")
+		require.Contains(t, events[1].Untested, "which the leader refused")
 	})
 }
 
 func TestARefusedRemovalThatTakesEffectIsFoundAndUndone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newMemberStore(t, 5, "linearizable", "refuses what it does", 1)
-		_, violation := s.combine("restarted+reconfigured", 1)
+		_, violation := s.combine(removalAndRestart, 1)
 		require.ErrorAs(t, violation, new(*membership.Violation))
 		require.Len(t, s.members, 5)
 	})
 }
 
-func TestACombinationWaitsForAListingThatLags(t *testing.T) {
+func TestAScriptWaitsForAListingThatLags(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newMemberStore(t, 5, "stale", "", 1)
 		s.listingLag = time.Second
-		events, _ := s.combine("restarted+reconfigured", 1)
+		events, _ := s.combine(removalAndRestart, 1)
 		require.Equal(t, nemesis.ResultHealed, events[1].Result, events[1].Reason)
-		require.Contains(t, events[1].Combination.Reached(), nemesis.Reconfigured)
+		require.Equal(t, nemesis.ResultInstalled, removalIn(events[1].Outcome).Install.Result)
 	})
 }
 
-func TestOnlyMembersThatCanRejoinAreRemovedInACombination(t *testing.T) {
-	faults, err := nemesis.Parse(nemesis.Default)
+func TestOnlyMembersThatCanRejoinAreRemovedByAScript(t *testing.T) {
+	faults, err := nemesis.Parse("script=remove follower")
 	require.NoError(t, err)
 	for style := range memberStyles {
-		for _, nodes := range []int{3, 5} {
-			s := newMemberStore(t, nodes, style, "", 1)
-			conditions, _ := nemesis.ConditionsAmong(nemesis.CombiningOn(faults, s), cluster.TraitsOf(s))
-			require.Equal(t, nodes == 5 && (style == "linearizable" || style == "stale" || style == "joint"),
-				slices.Contains(conditions, nemesis.Reconfigured), "%s, %d nodes", style, nodes)
-		}
+		err := faults[0].Check(newMemberStore(t, 3, style, "", 1))
+		require.Equal(t, style == "linearizable" || style == "stale" || style == "joint", err == nil, style)
 	}
 }

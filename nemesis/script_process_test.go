@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"context"
+	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,7 +25,7 @@ func (*failingDisk) Leaders(context.Context) []string { return []string{"n1"} }
 
 func (d *failingDisk) Watch() Watch {
 	now := time.Since(d.began)
-	return Watch{Now: now, Nodes: []WatchedNode{{ID: d.silent, Asked: now}}}
+	return Watch{Now: now, Nodes: []WatchedNode{{ID: "n1", Asked: now, Responded: d.silent != "n1"}}}
 }
 
 func (d *failingDisk) SearchLogs() {
@@ -42,16 +43,32 @@ func (d *failingDisk) CrashPoints(_ context.Context, _ string, r crashpoint.Requ
 	return crashpoint.Report{Hit: &crashpoint.Hit{Point: "fsync wal", Mode: crashpoint.Fail}}, nil
 }
 
+// playOn returns a player that has taken the steps of a script.
+func playOn(t *testing.T, d *failingDisk, text string) *player {
+	p := newPlayer(mustParse(text), &Scene{Cluster: d, View: d, Rand: rand.New(rand.NewPCG(1, 1))}, d, playOptions{})
+	p.play(t.Context())
+	p.work.Wait()
+	return p
+}
+
 // Catches a failed call that excuses what its node has logged just before.
-func TestARoundSearchesTheLogsBeforeItFailsACall(t *testing.T) {
+func TestAScriptSearchesTheLogsBeforeItFailsACall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &failingDisk{Cluster: fakecluster.New(3), began: time.Now()}
-		r := newRound(combinationOptions{script: new(Round)}, &Scene{Cluster: d, View: d}, d)
-		step := Step{Kind: StepCrash, Crashes: []Crash{{Point: "fsync wal", Mode: crashpoint.Fail}}}
-		require.True(t, r.take(t.Context(), &step))
+		p := playOn(t, d, `crash n1 at "fsync wal" mode fail`)
 		require.Positive(t, d.searched)
 		require.Less(t, d.searched, d.failed)
-		require.Equal(t, d.failed, r.actions[0].Install.IntactUntil)
+		require.Equal(t, d.failed, p.actions[0].Install.IntactUntil)
+	})
+}
+
+func TestAScriptRecordsTheCallsThatItHits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &failingDisk{Cluster: fakecluster.New(3), began: time.Now()}
+		p := playOn(t, d, "crash n1; crash n1 at rare skip 9; then crash at any; start n1; wait until n1 is hit")
+		require.Equal(t, `crash n1; crash n1 at "fsync wal" mode fail; then crash at "fsync wal" mode fail; start n1; `+
+			"wait until n1 is hit", p.played().String())
+		require.True(t, d.Whole(), "the node is restarted after each hit")
 	})
 }
 
@@ -64,31 +81,26 @@ type exitingLeaders struct {
 func (v *exitingLeaders) ExitedLeaders() []string     { return v.exited }
 func (v *exitingLeaders) LeaderRestarted(node string) { v.exited = Without(v.exited, node) }
 
-// Catches former leaders that stay down until a round ends, and a restart of a node that an actor holds.
-func TestARoundRestartsExitedLeaders(t *testing.T) {
+// Catches former leaders that stay down until a script ends, and a restart of a node that a step holds.
+func TestAScriptRestartsExitedLeaders(t *testing.T) {
 	v := &exitingLeaders{failingDisk{Cluster: fakecluster.New(3)}, []string{"n1", "n2"}}
 	for _, node := range v.exited {
 		require.NoError(t, v.Kill(t.Context(), node))
 	}
-	r := newRound(combinationOptions{script: new(Round)}, &Scene{Cluster: v, View: v}, v)
-	defer r.processes["n2"].claim()()
-	require.NoError(t, r.advance(t.Context()))
-	require.True(t, r.isRunning(t.Context(), "n1"))
-	require.False(t, r.isRunning(t.Context(), "n2"))
+	p := newPlayer(mustParse("heal"), &Scene{Cluster: v, View: v}, v, playOptions{})
+	defer p.processes["n2"].enter()()
+	p.restartExited(t.Context())
+	require.True(t, p.isRunning(t.Context(), "n1"))
+	require.False(t, p.isRunning(t.Context(), "n2"))
 	require.Equal(t, []string{"n2"}, v.exited)
 }
 
 // Catches a restart that cures a node before the health probe has asked it.
-func TestARoundRestartsASilentNodeOnlyWhileItStarts(t *testing.T) {
+func TestAScriptRestartsASilentNodeOnlyWhileItStarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := &failingDisk{Cluster: fakecluster.New(3), began: time.Now()}
-		r := newRound(combinationOptions{script: new(Round)}, &Scene{Cluster: d, View: d}, d)
-		kill := func() bool { return r.take(t.Context(), &Step{Kind: StepKill}) }
-		time.Sleep(time.Minute)
-		require.True(t, kill())
-		d.silent = r.nodes[0]
-		require.True(t, kill())
-		time.Sleep(time.Minute)
-		require.False(t, kill())
+		d := &failingDisk{Cluster: fakecluster.New(3), began: time.Now(), silent: "n1"}
+		p := playOn(t, d, "crash n1; after 1m: start n1; crash n1; start n1; after 1m: crash n1")
+		require.Len(t, p.actions, 2)
+		require.Contains(t, p.unfinished, "n1 has stopped responding")
 	})
 }

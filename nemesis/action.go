@@ -1,0 +1,81 @@
+package nemesis
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"coup/cluster"
+)
+
+// A Combination records one playing of a script. The install event has only Script.
+type Combination struct {
+	// Script is the script in one line. On healing, it has the steps that were taken, and the calls that they hit.
+	Script string `json:"script,omitempty"`
+	// Actions lists all changes to the cluster. One that is not recorded as healed has lasted until the script was.
+	Actions []RoundAction `json:"actions,omitempty"`
+
+	Voters []string `json:"voters,omitempty"` // as last listed, if the script has removed a member
+	// Unrestored means that all else was healed, but that the member could not be added again.
+	Unrestored bool `json:"unrestored,omitempty"`
+
+	// Summary is nil unless former signatures need it.
+	Summary *ActionSummary `json:"summary,omitempty"`
+}
+
+// An ActionSummary holds the effects from which a former signature derives one cause for all actions together.
+type ActionSummary struct {
+	Operation string                          `json:"operation,omitempty"` // of maintenance
+	Killed    map[string]cluster.ProcessState `json:"killed,omitempty"`
+	Removed   string                          `json:"removed,omitempty"`
+	// Observed holds clauses on the state of the cluster at the time ObservedAt.
+	Observed   []string      `json:"observed,omitempty"`
+	ObservedAt time.Duration `json:"observed_at_ns,omitempty"`
+}
+
+// A RoundAction is one change that a script has made to the cluster. It has the events and the evidence of the single
+// fault that makes the same change, or else the fault [CombinationFault] and a Name.
+type RoundAction struct {
+	Name      string `json:"name,omitempty"`      // one of the constants below
+	Operation string `json:"operation,omitempty"` // the maintenance operation that it has repeated
+	// Summarized means that [Combination.Summary] includes the action.
+	Summarized bool  `json:"summarized,omitempty"`
+	Install    Event `json:"install"`
+	Heal       Event `json:"heal"`
+}
+
+// The names of the actions that resemble no single fault.
+const (
+	HoldMessages       = "hold-messages"
+	StopClients        = "stop-clients"
+	RemoveMember       = "remove-member"
+	TransferLeadership = "transfer-leadership"
+)
+
+// LeadUpActions returns the [Outcome.LeadUp] of an install event, with the ID of that event.
+func (e Event) LeadUpActions() []RoundAction {
+	all := slices.Clone(e.LeadUp)
+	for i := range all {
+		all[i].Install.ID = e.ID
+		all[i].Heal.ID = e.ID
+	}
+	return slices.DeleteFunc(all, func(a RoundAction) bool { return a.Heal.Result != ResultHealed })
+}
+
+// Actions returns the actions that the heal event of a script records. Their events have the ID of the script, and
+// those that no step has undone end like the script.
+func (e Event) Actions() []RoundAction {
+	all := slices.Clone(cmp.Or(e.Combination, new(Combination)).Actions)
+	for i := range all {
+		a := &all[i]
+		a.Install.ID = e.ID
+		a.Heal.ID = e.ID
+		if a.Heal.Result != ResultHealed {
+			a.Heal.Start = cmp.Or(a.Heal.Start, max(e.Start, a.Install.End))
+			a.Heal.End = e.End
+			a.Heal.Outcome = Outcome{Result: e.Result, Links: e.Links, Probes: e.Probes, Processes: e.Processes,
+				Members: e.Members}
+		}
+	}
+	return slices.DeleteFunc(all, func(a RoundAction) bool { return a.Install.Result == ResultSkipped })
+}

@@ -1,0 +1,88 @@
+package generator
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"coup/nemesis/script"
+)
+
+func fullPalette(nodes int) Palette {
+	return Palette{Nodes: nodes, Failover: time.Second, Forms: script.Forms, Operations: []string{"compact"},
+		KillsAny: true, FailsCalls: true}
+}
+
+func episodes(p Palette, count int) (all []script.Script) {
+	for seed := range uint64(count) {
+		p.Seed = seed / 10
+		all = append(all, Episode(p, rand.New(rand.NewPCG(seed, 0))))
+	}
+	return all
+}
+
+// A run stores its episodes as text.
+func TestEveryEpisodeIsAValidScript(t *testing.T) {
+	palettes := []Palette{fullPalette(3), fullPalette(5),
+		{Nodes: 1, Failover: time.Second, Forms: []script.Form{script.Crash, script.Hold}},
+		{Nodes: 3, Failover: time.Second, Forms: []script.Form{script.Remove, script.Hold}}}
+	for _, p := range palettes {
+		for _, s := range episodes(p, 1000) {
+			parsed, err := script.Parse(s.String())
+			require.NoError(t, err, s.String())
+			require.Equal(t, s, parsed)
+			require.Less(t, s.Length(), time.Minute)
+		}
+	}
+}
+
+func TestAnEpisodeDependsOnlyOnItsSeeds(t *testing.T) {
+	require.Equal(t, episodes(fullPalette(5), 20), episodes(fullPalette(5), 20))
+}
+
+func TestEveryKindOfFaultOccurs(t *testing.T) {
+	all := episodes(fullPalette(3), 300)
+	for _, k := range kinds {
+		assert.True(t, slices.ContainsFunc(all, func(s script.Script) bool { return s.Has(k.form) }), k.form)
+	}
+}
+
+func TestAnEpisodeEndsWithTheTestOfAMajorityAndThenOfAllNodes(t *testing.T) {
+	for _, s := range episodes(fullPalette(5), 300) {
+		assert.Regexp(t, `require write; partition \S*minority; require catch-up; heal; (.*; )?require catch-up$`,
+			s.String())
+	}
+}
+
+func TestAnEpisodeHasOnlyTheFormsOfItsPalette(t *testing.T) {
+	for _, k := range kinds {
+		p := fullPalette(5).Without(k.form)
+		switch k.form {
+		case script.Isolate: // deposing a leader isolates it too
+			p = p.Without(script.AwaitLeader)
+		case script.Maintain:
+			p.Operations = nil
+		}
+		for _, s := range episodes(p, 200) {
+			require.False(t, s.Has(k.form), "%s: %s", k.form, s)
+		}
+	}
+}
+
+func TestOnlyOneFollowerIsKilledUnlessAnyNodeMayBe(t *testing.T) {
+	p := fullPalette(3)
+	p.KillsAny = false
+	for _, s := range episodes(p, 500) {
+		for _, step := range s.Steps {
+			if step.Name == victim {
+				require.Equal(t, script.Selector{script.Follower}, step.Nodes, s.String())
+			} else if step.Form == script.Crash || step.Form == script.CrashAt {
+				require.Contains(t, []string{victim, script.Follower}, step.Nodes.String(), s.String())
+			}
+		}
+	}
+}

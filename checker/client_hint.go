@@ -13,6 +13,7 @@ import (
 	"coup/checker/internal/hist"
 	"coup/checker/model"
 	"coup/checker/record"
+	"coup/checker/register"
 	"coup/history"
 	"coup/internal/format"
 )
@@ -36,31 +37,29 @@ func (r *Report) hintAtRefusals(options Options) {
 	}
 }
 
-// hintAtRepetitions gives a hint to each stale read of a user's system that a repeated write explains as well. If
-// the history speaks against a lagging replica, it replaces the advice to allow stale reads, which would hide the bug.
+// staleReadOf examines the read behind a violation of linearizability. found is false for any other reason.
+func staleReadOf(reason record.Reason, ops []history.Op) (s register.StaleRead, found bool) {
+	if reason.Checker != NameLinearizability || reason.Anomaly == nil {
+		return s, false
+	}
+	return register.FindStaleRead(ops, reason.Anomaly.Key, reason.At)
+}
+
+// hintAtRepetitions gives a hint to each stale read of a user's system that a repeated write explains as well.
 func (r *Report) hintAtRepetitions(ops []history.Op, options Options) {
 	if options.Client == "" {
 		return
 	}
 	for i, reason := range r.Reasons {
-		advisesStaleReads := strings.HasSuffix(reason.Hint, staleReadsAdvice)
-		if reason.Hint != "" && !advisesStaleReads || reason.Checker != NameLinearizability || reason.Anomaly == nil {
+		if reason.Hint != "" {
 			continue
 		}
-		var ofKey []history.Op
-		for _, op := range ops {
-			if op.Key == reason.Anomaly.Key && op.Outcome == history.OK {
-				ofKey = append(ofKey, op)
-			}
-		}
-		offends := func(op history.Op) bool { return op.F == history.Read && op.Return == reason.At }
-		switch at := slices.IndexFunc(ofKey, offends); {
-		case at < 0:
-		case !advisesStaleReads && mayShowRepetition(ofKey[at], ofKey):
+		switch s, found := staleReadOf(reason, ops); {
+		case !found:
+		case s.MayBeRepeated():
+			r.Reasons[i].Hint = "The write of this value had an unknown outcome, " + repetitionAdvice
+		case s.Overlapped && len(s.Newer) == 0:
 			r.Reasons[i].Hint = "The write of this value was still under way when it was overwritten, " + repetitionAdvice
-		case hasUnknownWrite(ofKey[at], ops) && allNodesAgree(ofKey[at], ofKey):
-			r.Reasons[i].Hint = "The write of this value had an unknown outcome, and all nodes that were read next returned " +
-				"it again, " + repetitionAdvice
 		}
 	}
 }
@@ -68,55 +67,28 @@ func (r *Report) hintAtRepetitions(ops []history.Op, options Options) {
 const repetitionAdvice = "so it may have taken effect twice: check whether the client, or a node that forwards it, " +
 	"sends it again after a lost response."
 
-// hasUnknownWrite reports whether the value of a read comes from a write with an unknown outcome.
-func hasUnknownWrite(read history.Op, ops []history.Op) bool {
-	return slices.ContainsFunc(ops, func(op history.Op) bool {
-		return op.F == history.Write && op.Outcome == history.Info && op.Key == read.Key && op.In == read.Out
-	})
-}
-
-// allNodesAgree reports whether the reads that follow one until the next change return its value, also at another node.
-// A replica that merely lags cannot cause that. ops are the successful operations on that key.
-func allNodesAgree(read history.Op, ops []history.Op) (agree bool) {
-	nextChange := record.Never
-	for _, op := range ops {
-		if op.F.Changes() && op.Return > read.Invoke {
-			nextChange = min(nextChange, op.Invoke)
-		}
-	}
-	for _, op := range ops {
-		if op.F != history.Read || op.Invoke < read.Return || op.Return >= nextChange {
-			continue
-		}
-		if op.Out != read.Out {
+// showsLag reports whether some violations are evidence of a replica that lags: a node other than the leader returned
+// an old value that no repeated write explains, and none of them shows such a write.
+func showsLag(reasons []*record.Reason, evidence record.Evidence) (lags bool) {
+	for _, reason := range reasons {
+		s, found := staleReadOf(*reason, evidence.Ops)
+		if found && s.Repeated() {
 			return false
 		}
-		agree = agree || op.Node != read.Node
+		explained := s.MayBeRepeated() || s.Overlapped && len(s.Newer) == 0
+		lags = lags || found && !explained && !ledAt(evidence.Observations, s.Read.Node, reason.At)
 	}
-	return agree
+	return lags
 }
 
-// mayShowRepetition reports whether the value of a read had been overwritten, but only before its own write returned.
-// ops are the successful operations on that key.
-func mayShowRepetition(read history.Op, ops []history.Op) bool {
-	at := slices.IndexFunc(ops, func(op history.Op) bool {
-		return op.F == history.Write && op.In == read.Out
-	})
-	if at < 0 {
-		return false
-	}
-	changedAfter := func(t time.Duration) bool {
-		return slices.ContainsFunc(ops, func(op history.Op) bool {
-			return op.F.Changes() && op.Invoke > t && op.Return < read.Invoke
-		})
-	}
-	seen := record.Never
-	for _, op := range ops {
-		if op.F == history.Read && op.Out == read.Out {
-			seen = min(seen, op.Return)
+// ledAt reports whether a node's last status before a time said that it was the leader of all data.
+func ledAt(observations []record.Observation, node string, at time.Duration) (leads bool) {
+	for _, o := range observations {
+		if o.Node == node && o.Time <= at {
+			leads = o.Role == "leader" && len(o.Of) == 0
 		}
 	}
-	return changedAfter(seen) && !changedAfter(ops[at].Return)
+	return leads
 }
 
 // hintAtSetup gives a hint to the violations that appeared before the first fault, because their usual cause is a bug
@@ -124,6 +96,7 @@ func mayShowRepetition(read history.Op, ops []history.Op) bool {
 // reads and lose updates without any fault.
 func (r *Report) hintAtSetup(evidence record.Evidence, options Options) {
 	r.hintAtRefusals(options)
+	r.hintAtRepetitions(evidence.Ops, options)
 	if options.Troubled || options.Continued {
 		return
 	}
@@ -151,6 +124,11 @@ func (r *Report) hintAtSetup(evidence record.Evidence, options Options) {
 		ops = slices.Clone(hist.InvokedUntil(evidence.Ops, firstFault-1))
 	}
 	advice := setupAdvice(ops, onRegisters, options)
+	// Advice to weaken the guarantee needs evidence, or it hides a bug.
+	if strings.HasSuffix(advice, staleReadsAdvice) &&
+		!(showsLag(early, evidence) && onlyReadsAreStale(evidence.Ops, record.Never, options)) {
+		advice = strings.TrimSuffix(strings.TrimSuffix(advice, staleReadsAdvice), lagAdvice)
+	}
 	if advice == "" {
 		return
 	}
@@ -187,7 +165,7 @@ func setupAdvice(ops []history.Op, violation time.Duration, options Options) str
 			return ""
 		}
 		if reads > 0 { // the other nodes may be cut off, or only far behind
-			return replicationAdvice + " They may also just lag. " + staleReadsAdvice
+			return replicationAdvice + lagAdvice + staleReadsAdvice
 		}
 		return staleReadsAdvice
 	}
@@ -201,6 +179,8 @@ func setupAdvice(ops []history.Op, violation time.Duration, options Options) str
 const replicationAdvice = "Each node returned only the values that were written through it. Check that the nodes " +
 	"replicate: each must listen for its peers on {address}, not on localhost, and learn of them from {peers} or " +
 	"[formation]."
+
+const lagAdvice = " They may also just lag. "
 
 const staleReadsAdvice = "Stale reads explain it, as when a node answers from its own copy. If your system allows " +
 	"that, add `consistency = \"stale-reads\"` to the system file to test the rest."

@@ -48,6 +48,8 @@ func TestSetupHint(t *testing.T) {
 		ops[0].Outcome, ops[0].Return = history.Info, history.Never
 		return append(ops, read(90, 2024, 2025, next))
 	}
+	atLeader := stale(2000)
+	atLeader[2].Node = "leader"
 	for name, c := range map[string]struct {
 		ops     []history.Op
 		options Options
@@ -63,7 +65,10 @@ func TestSetupHint(t *testing.T) {
 		"cas ran twice":            {repeated, Options{Client: "it"}, "runs twice"},
 		"write ran twice":          {returned(20_000, 15), Options{Client: "it"}, "taken effect twice"},
 		"write had returned":       {returned(20_000, 5), Options{Client: "it"}, "^$"},
-		"no fault to repeat it":    {atReplica(returned(2000, 15)), Options{Client: "it"}, "Stale reads"},
+		"no evidence of lag":       {atReplica(returned(2000, 15)), Options{Client: "it"}, "under way.* twice"},
+		"no read in between":       {timedOut(-5)[:5], Options{Client: "it"}, "^The write .* unknown outcome.* twice"},
+		"stale at the leader":      {atLeader, Options{Client: "it"}, "^$"},
+		"more than stale reads":    {append(atReplica(stale(2000)), unwritten(20_000)...), Options{Client: "it"}, "^$"},
 		"repeated after a timeout": {timedOut(-5), Options{Client: "it"}, "^The write .* unknown outcome.* twice"},
 		"only one replica lags":    {timedOut(-6), Options{Client: "it"}, "Stale reads"},
 		"missing key":              {[]history.Op{read(90, 2000, 2001, 0)}, Options{Client: "it"}, "null for a missing key"},
@@ -74,6 +79,9 @@ func TestSetupHint(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := passingRun()
+			if name == "stale at the leader" {
+				e.Observations = append(e.Observations, record.Observation{Node: "leader", Role: "leader"})
+			}
 			if name == "missing key" {
 				c.ops[0].Out = history.Int(0)
 			}

@@ -95,7 +95,6 @@ func Conclude(evidence record.Evidence, findings Findings, options Options) Repo
 	report.addLostWrites(evidence)
 	report.quoteErrors(evidence)
 	report.hintAtSetup(evidence, options)
-	report.hintAtRepetitions(evidence.Ops, options)
 	report.decide()
 	return report.Bounded()
 }

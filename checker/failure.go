@@ -27,6 +27,11 @@ type Failure struct {
 	Alias string `json:"alias,omitempty"`
 	// CauseAlias is likewise the cause that release 0.8.0 gave it, which suspected some rounds as a whole.
 	CauseAlias string `json:"cause_alias,omitempty"`
+	// PriorCause is likewise the cause that release 0.10.0 gave it, which suspected some faults that came too late.
+	PriorCause string `json:"prior_cause,omitempty"`
+	// Mechanism says how the cluster failed in an outage, such as "elections fail". It is empty for other failures, and
+	// if the nodes' roles do not show it.
+	Mechanism string `json:"mechanism,omitempty"`
 	// Transient is true if its first symptom missed a write that was seen again later.
 	Transient bool `json:"transient,omitempty"`
 	// Uncertain is true if the evidence does not single out a fault.
@@ -45,12 +50,19 @@ type Failure struct {
 	// At is when the first symptom appeared, since the run began, or 0 if that is unknown.
 	At    time.Duration `json:"at_ns,omitempty"`
 	Nodes []string      `json:"nodes,omitempty"` // the nodes involved in the first symptom, the most affected one first
+	// Moment is when the symptom that Title, Observed and Proof describe appeared, or 0 if that is unknown. For an
+	// outage, it is the start.
+	Moment time.Duration `json:"moment_ns,omitempty"`
+	// Observed holds sentences on the nodes' roles, terms and logs at that moment.
+	Observed []string `json:"observed,omitempty"`
 	// Proof is the shortest evidence for the failure: a sentence, and then the operations or log lines that show it.
 	Proof []string `json:"proof"`
 	// Reasons are the indexes of the symptoms in [Report.Reasons]. The first is the source of Proof. It is empty if the
 	// report only counts these symptoms.
 	Reasons  []int     `json:"reasons,omitempty"`
 	Suspects []Suspect `json:"suspects,omitempty"` // most likely first
+	// PriorSuspect is the suspect behind PriorCause. It is kept because the log of a known failure may match it.
+	PriorSuspect *Suspect `json:"prior_suspect,omitempty"`
 	// Hint is the [record.Reason.Hint] of the first symptom that has one.
 	Hint string `json:"hint,omitempty"`
 	// Variants lists the other causes that symptoms of this failure had. Each may be another bug, so the failure is only
@@ -72,6 +84,8 @@ type Variant struct {
 	FormerCause     string `json:"former_cause,omitempty"`
 	Alias           string `json:"alias,omitempty"`
 	CauseAlias      string `json:"cause_alias,omitempty"`
+	PriorCause      string `json:"prior_cause,omitempty"`
+	Mechanism       string `json:"mechanism,omitempty"`
 	NeedsNoFault    bool   `json:"needs_no_fault,omitempty"`
 }
 
@@ -85,6 +99,10 @@ type Suspect struct {
 	Text  string        `json:"text"` // what it did, in one sentence
 	// Within is the fault of which it is one action; empty if it is a fault by itself.
 	Within string `json:"within,omitempty"`
+	// Action, if the fault has several actions, is a sentence on the one that the symptom followed, which began at
+	// ActionAt. People are shown it in place of Text.
+	Action   string        `json:"action,omitempty"`
+	ActionAt time.Duration `json:"action_at_ns,omitempty"`
 	// Effect is what the fault declared that it may do. It is zero if unknown.
 	Effect record.Effect `json:"effect,omitzero"`
 	// FirstStart is true if it hit the first start of the cluster.
@@ -108,6 +126,8 @@ type KnownFailure struct {
 	Signature string `json:"signature" toml:"signature"`
 	// Causes, unless empty, must include the failure's cause. A cause that ends in "..." matches any with that prefix.
 	Causes []string `json:"causes,omitempty" toml:"causes"`
+	// Mechanism, unless empty, must equal the failure's mechanism.
+	Mechanism string `json:"mechanism,omitempty" toml:"mechanism"`
 	// Log, unless empty, is a regular expression that must match a line of the proof, or the text or a log line of the
 	// first suspect.
 	Log  string `json:"log,omitempty" toml:"log"`

@@ -88,6 +88,7 @@ func (r *Report) runScope(evidence record.Evidence, options Options) *record.Sco
 	s.Background, s.Injected, s.Combinations = known.Background, slices.Clone(known.Injected), known.Combinations
 	s.Snapshots = known.Snapshots
 	s.SnapshotInstalled = known.SnapshotInstalled
+	s.LogBounds = slices.ContainsFunc(evidence.Observations, func(o record.Observation) bool { return o.FirstIndex > 0 })
 	for _, count := range r.Faults {
 		s.Injections += count.Installed
 		if slices.Contains(s.Injected, count.Fault) {

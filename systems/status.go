@@ -26,6 +26,11 @@ type Status struct {
 	// StateHash is a hash of the keys and values after entry Applied, as text, and must be read atomically with Applied.
 	// coup checks that nodes at the same index have the same hash.
 	StateHash string
+	// LastIndex and LastTerm identify the last entry of the node's log. coup uses them to explain a failure.
+	LastIndex, LastTerm uint64
+	// FirstIndex is the index of the first entry that the log still has. With LastIndex, it shows that a node has caught
+	// up from a snapshot.
+	FirstIndex uint64
 }
 
 // statusObserver turns the results of Server.Status into observations.
@@ -60,5 +65,6 @@ func (s *statusObserver) observe(ctx context.Context, node cluster.Node) record.
 	}
 	o.Term, o.Unsaved = status.Term, !status.TermDurable
 	o.Commit, o.Applied, o.State = status.Applied, status.Applied, record.StateHash(status.StateHash)
+	o.FirstIndex, o.LastIndex, o.LastTerm = status.FirstIndex, status.LastIndex, status.LastTerm
 	return o
 }

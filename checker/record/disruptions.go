@@ -17,9 +17,14 @@ type Disruptions struct {
 	LeaderExits int `json:"leader_exits"`
 	// Partitions counts the actions that were proven to cut links between nodes.
 	Partitions int `json:"partitions"`
-	// Failovers counts the completed failovers by their length in milliseconds. One lasts from the exit, kill, pause or
-	// isolation of only the leader until a new read and a new write have succeeded.
+	// Elections counts the times that a new leader was seen after the workload had begun, whatever the reason.
+	Elections int `json:"elections,omitempty"`
+	// Failovers counts the completed failovers that left a majority, by their length in milliseconds. One lasts from
+	// the leader's exit, or the action that took it away, until a new read and a new write have succeeded.
 	Failovers map[int64]int `json:"failovers_by_ms,omitempty"`
+	// Stalled is the total time in which coup itself or its machine did not run, and LongestStall the longest such period.
+	Stalled      time.Duration `json:"stalled_ns,omitempty"`
+	LongestStall time.Duration `json:"longest_stall_ns,omitempty"`
 }
 
 // AddFailover counts a failover, unless its length is 0, which means that its end was not seen.
@@ -54,7 +59,9 @@ func mergeDisruptions(a, b *Disruptions) *Disruptions {
 		return cmp.Or(a, b)
 	}
 	sum := &Disruptions{Kills: a.Kills + b.Kills, LeaderKills: a.LeaderKills + b.LeaderKills,
-		LeaderExits: a.LeaderExits + b.LeaderExits, Partitions: a.Partitions + b.Partitions}
+		LeaderExits: a.LeaderExits + b.LeaderExits, Partitions: a.Partitions + b.Partitions,
+		Elections: a.Elections + b.Elections, Stalled: a.Stalled + b.Stalled,
+		LongestStall: max(a.LongestStall, b.LongestStall)}
 	if len(a.Failovers)+len(b.Failovers) > 0 {
 		sum.Failovers = map[int64]int{}
 	}

@@ -28,6 +28,11 @@ type Observation struct {
 	Applied uint64       `json:"applied,omitempty"`
 	State   StateHash    `json:"state,omitempty"` // of the state machine after entry Applied
 	Reigns  []Leadership `json:"reigns,omitempty"`
+	// FirstIndex and LastIndex are the bounds of the node's log, and LastTerm is the term of its last entry. Each is 0 if
+	// the node does not report it. They explain failures and show snapshots, but no verdict depends on them.
+	FirstIndex uint64 `json:"first_index,omitempty"`
+	LastIndex  uint64 `json:"last_index,omitempty"`
+	LastTerm   uint64 `json:"last_term,omitempty"`
 	// StateAt is the position that State belongs to, if that is not Applied: an earlier index, or a revision.
 	StateAt uint64 `json:"state_at,omitempty"`
 	// Wiped counts how often the node's disk has been emptied or rolled back, each time after the node was verified not

@@ -60,8 +60,10 @@ type Scope struct {
 	Combinations *Combinations `json:"combinations,omitempty"`
 	// Snapshots reports whether a node was seen to store a snapshot. It is nil if coup saw no file operations.
 	Snapshots *bool `json:"snapshots,omitempty"`
-	// SnapshotInstalled means that a node logged that it had installed the snapshot of another.
+	// SnapshotInstalled means that a node was seen to catch up from the snapshot of another. LogBounds means that nodes
+	// reported the bounds of their logs, without which that cannot be seen.
 	SnapshotInstalled bool `json:"snapshot_installed,omitempty"`
+	LogBounds         bool `json:"log_bounds,omitempty"`
 	// Notes are complete sentences about waived requirements and anything else that limits the verdict.
 	Notes []string `json:"notes,omitempty"`
 	// NoteKinds classifies some of the notes, as "schedule", "detail", "weakness", "advice" or "warning".
@@ -169,6 +171,7 @@ func (s *Scope) Merge(other *Scope) *Scope {
 			merged.Snapshots = cmp.Or(part.Snapshots, merged.Snapshots)
 		}
 		merged.SnapshotInstalled = merged.SnapshotInstalled || part.SnapshotInstalled
+		merged.LogBounds = merged.LogBounds || part.LogBounds
 		AddValueSize(merged, part.MinValueSize)
 		AddValueSize(merged, part.MaxValueSize)
 		CopyNotes(merged, part)

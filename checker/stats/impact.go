@@ -63,6 +63,17 @@ func Impacts(evidence record.Evidence) []Impact {
 	return all
 }
 
+// Waits computes how long the clients of a history had to wait.
+type Waits struct{ kinds []succeeded }
+
+// NewWaits returns the Waits of a history.
+func NewWaits(ops []history.Op) *Waits {
+	return &Waits{[]succeeded{successes(ops, true), successes(ops, false)}}
+}
+
+// Longest is like [Impact.Recovery] for an injection that lasted between two times.
+func (w *Waits) Longest(from, to time.Duration) time.Duration { return longestWait(w.kinds, from, to) }
+
 // A success is a successful operation. first is the earliest completion among it and the successes invoked after it.
 type success struct{ invoke, took, first time.Duration }
 

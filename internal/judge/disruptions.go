@@ -9,12 +9,13 @@ import (
 	"coup/checker/stats"
 	"coup/internal/faultspec"
 	"coup/internal/judge/actions"
+	"coup/internal/judge/diagnosis"
 )
 
 // countDisruptions returns what the cluster of a checked run went through. all holds the run's actions.
 func countDisruptions(e record.Evidence, all []actions.Action, r checker.Report) *record.Disruptions {
 	d := new(record.Disruptions)
-	tookLeader := map[time.Duration]bool{} // by the beginning of the fault
+	timed := failovers{Evidence: e, elections: diagnosis.Record{Observations: e.Observations}.Elections()}
 	for _, a := range all {
 		if !a.Proven || a.Request {
 			continue
@@ -29,9 +30,7 @@ func countDisruptions(e record.Evidence, all []actions.Action, r checker.Report)
 		if a.Severs && len(a.Links) > 0 {
 			d.Partitions++
 		}
-		if node, ok := onlyVictim(a); ok && hasOtherNode(e.Observations, node) {
-			tookLeader[a.Begun] = lastSeenLeading(e.Observations, node, a.Begun, a.Begun)
-		}
+		timed.actions = append(timed.actions, a)
 	}
 	// A partition in stages, or one beside a pause, is not proven to sever its links throughout.
 	for _, f := range e.Faults {
@@ -50,30 +49,26 @@ func countDisruptions(e record.Evidence, all []actions.Action, r checker.Report)
 			d.AddFailover(f.Outage)
 		}
 	}
-	for _, i := range r.Impact {
-		if len(r.Failovers) == 0 && (i.Fault == stats.LeaderExit || tookLeader[i.At]) {
-			d.AddFailover(i.Recovery)
+	if len(r.Failovers) == 0 {
+		for _, length := range timed.lengths(r.Impact) {
+			d.AddFailover(length)
+		}
+		for _, i := range r.Impact {
+			if i.Fault == stats.LeaderExit {
+				d.AddFailover(i.Recovery)
+			}
 		}
 	}
-	return d
-}
-
-// onlyVictim returns the one node that a fault killed, paused or isolated. ok is false for a part of a larger fault,
-// whose other parts also keep clients waiting.
-func onlyVictim(a actions.Action) (node string, ok bool) {
-	halted := slices.Concat(a.Killed, a.Paused)
-	switch {
-	case a.Within != "":
-	case len(halted) == 1:
-		return halted[0], true
-	case len(halted) == 0 && len(a.Nodes) == 1:
-		return a.Nodes[0], a.Severs && a.Isolates(a.Nodes[0])
+	for _, o := range timed.elections {
+		if o.Time > e.Timeline.Load {
+			d.Elections++
+		}
 	}
-	return "", false
-}
-
-func hasOtherNode(observations []record.Observation, node string) bool {
-	return slices.ContainsFunc(observations, func(o record.Observation) bool { return o.Node != node })
+	for _, stall := range e.Stalls {
+		d.Stalled += stall.Length()
+		d.LongestStall = max(d.LongestStall, stall.Length())
+	}
+	return d
 }
 
 // lastSeenLeading reports whether the last status of a node until a time said that it was the leader. Failed status

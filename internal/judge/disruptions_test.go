@@ -9,6 +9,7 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/checker/stats"
+	"coup/history"
 	"coup/internal/faultspec"
 	"coup/internal/judge/actions"
 )
@@ -38,7 +39,32 @@ func TestDisruptionsCountWhatWasObserved(t *testing.T) {
 	for _, a := range all {
 		r.Impact = append(r.Impact, stats.Impact{At: a.Begun, Recovery: a.Begun / 100})
 	}
-	require.Equal(t, &record.Disruptions{Kills: 5, LeaderKills: 3, Partitions: 2,
+	require.Equal(t, &record.Disruptions{Kills: 5, LeaderKills: 3, Partitions: 2, Elections: 1,
 		Failovers: map[int64]int{100: 1, 130: 1}},
 		countDisruptions(e, all, r))
+}
+
+func TestFailoversWithinOtherFaultsAreTimed(t *testing.T) {
+	const s = time.Second
+	e := record.Evidence{Timeline: record.Timeline{Load: s, Quiet: 60 * s}, Stalls: []record.Span{{To: s}, {To: 3 * s}},
+		Observations: []record.Observation{{Node: "n1", Role: "leader", Term: 1}, {Node: "n2"}, {Node: "n3"},
+			{Node: "n1", Time: 11 * s}, {Node: "n2", Time: 11 * s, Role: "leader", Term: 2},
+			{Node: "n2", Time: 22 * s}, {Node: "n3", Time: 22 * s, Role: "leader", Term: 3},
+			{Node: "n3", Time: 39 * s}, {Node: "n1", Time: 39 * s, Role: "leader", Term: 4}}}
+	for _, at := range []time.Duration{11 * s, 22 * s, 39 * s} {
+		e.Ops = append(e.Ops, history.Op{F: history.Write, Invoke: at, Return: at, Outcome: history.OK})
+	}
+	part := func(from, to time.Duration, node string) actions.Action {
+		return actions.Action{Within: "script", Nodes: []string{node}, Begun: from, From: from, To: to, Proven: true}
+	}
+	kill := func(from, to time.Duration, node string) actions.Action {
+		a := part(from, to, node)
+		a.Killed = a.Nodes
+		return a
+	}
+	stall := part(20*s, 25*s, "n2")
+	withoutMajority := []actions.Action{kill(30*s, 38*s, "n3"), kill(31*s, 38*s, "n2")}
+	d := countDisruptions(e, append([]actions.Action{kill(10*s, 15*s, "n1"), stall}, withoutMajority...), checker.Report{})
+	require.Equal(t, &record.Disruptions{Kills: 3, LeaderKills: 2, Elections: 3,
+		Failovers: map[int64]int{1000: 1, 2000: 1}, Stalled: 4 * s, LongestStall: 3 * s}, d)
 }

@@ -8,19 +8,21 @@ import (
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/internal/judge/actions"
 	"coup/internal/judge/failure"
 	"coup/internal/results/migrate"
 	"coup/internal/results/rundir"
 )
 
 // Failures groups the reasons of a run, and labels the failures that the run lists as known.
-func Failures(r rundir.Record, reasons []record.Reason) []checker.Failure {
+// done holds the run's actions, without which a suspect is described as a whole.
+func Failures(r rundir.Record, reasons []record.Reason, done ...actions.Action) []checker.Failure {
 	if !slices.ContainsFunc(reasons, failure.IsSymptom) {
 		return nil
 	}
 	dir, info := r.Dir, r.Info
 	run := failure.Run{Members: info.Check.Members, Ops: r.Ops, Final: info.Timeline.Final, Events: r.Faults,
-		Known: info.Known, Data: info.DataOf}
+		Known: info.Known, Data: info.DataOf, Observations: r.Observations, Actions: done}
 	if root, err := os.OpenRoot(rundir.LogsDir(dir)); err == nil {
 		defer root.Close()
 		clock := info.LogClock()

@@ -53,10 +53,10 @@ func Verdict(ctx context.Context, r rundir.Record, o Options) Result {
 	doubtRivalPrimaries(evidence.Observations, &report)
 	doubtDelayedReplica(evidence.Ops, &report)
 	applyWaivers(r.Info.Check.Waivers, evidence, &report)
-	report.DistinctFailures = Failures(r, report.Reasons)
+	done := actions.Of(evidence)
+	report.DistinctFailures = Failures(r, report.Reasons, done...)
 	noteStrictDisks(r, &report)
 	noteUnusableControl(r.Dir, &report)
-	done := actions.Of(evidence)
 	noteParts(report.Scope, done)
 	if report.Scope != nil {
 		report.Scope.Disruptions = countDisruptions(evidence, done, report)

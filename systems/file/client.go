@@ -69,6 +69,10 @@ type response struct {
 	// hash of its state at that index. Both are optional.
 	Applied   json.RawMessage `json:"applied"`
 	StateHash json.RawMessage `json:"state_hash"`
+	// FirstIndex, LastIndex and LastTerm, in the response to role, describe the node's log. All are optional.
+	FirstIndex json.RawMessage `json:"first_index"`
+	LastIndex  json.RawMessage `json:"last_index"`
+	LastTerm   json.RawMessage `json:"last_term"`
 	// Server, in the response to role, identifies the server behind the node. It is optional.
 	Server json.RawMessage `json:"server"`
 	// Learners, in the response to list-members, are the members without a vote. Value holds the voters.

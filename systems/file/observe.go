@@ -98,6 +98,9 @@ func (c *connection) askClient(ctx context.Context, node cluster.Node) record.Ob
 			if err == nil {
 				o.Applied, o.State, err = replicaOf(a)
 			}
+			if err == nil {
+				err = decodeLog(a, &o)
+			}
 			if err != nil {
 				o.Error = err.Error()
 				return o

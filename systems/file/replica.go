@@ -31,6 +31,28 @@ func replicaOf(a response) (applied uint64, hash record.StateHash, err error) {
 	return applied, hash, nil
 }
 
+// decodeLog sets the fields of o that describe the node's log from a response to role.
+func decodeLog(a response, o *record.Observation) error {
+	for _, field := range []struct {
+		name  string
+		value json.RawMessage
+		into  *uint64
+	}{
+		{"first_index", a.FirstIndex, &o.FirstIndex},
+		{"last_index", a.LastIndex, &o.LastIndex},
+		{"last_term", a.LastTerm, &o.LastTerm},
+	} {
+		if len(field.value) > 0 && json.Unmarshal(field.value, (*counter)(field.into)) != nil {
+			return fmt.Errorf("the response to role has %s = %.80s: it must be a whole number of 0 or more", field.name,
+				field.value)
+		}
+	}
+	if o.FirstIndex > 0 && len(a.LastIndex) == 0 {
+		return errors.New("the response to role has first_index but not last_index: add the index of the last entry")
+	}
+	return nil
+}
+
 // hashOf returns the text of a state hash, which is empty if the field is absent or null.
 func hashOf(field json.RawMessage) (record.StateHash, error) {
 	var text string

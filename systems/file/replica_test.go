@@ -49,3 +49,21 @@ func TestAnUnusableIndexOrHashIsExplained(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 }
+
+func TestRoleMayDescribeTheLog(t *testing.T) {
+	decode := func(fields string) (o record.Observation, err error) {
+		var a response
+		require.NoError(t, json.Unmarshal([]byte("{"+fields+"}"), &a))
+		err = decodeLog(a, &o)
+		return o, err
+	}
+	o, err := decode(`"first_index":3,"last_index":"9","last_term":2`)
+	require.NoError(t, err)
+	require.Equal(t, record.Observation{FirstIndex: 3, LastIndex: 9, LastTerm: 2}, o)
+	_, err = decode(`"last_index":null`)
+	require.NoError(t, err)
+	_, err = decode(`"last_term":-1`)
+	require.ErrorContains(t, err, "last_term = -1: it must be a whole number")
+	_, err = decode(`"first_index":3`)
+	require.ErrorContains(t, err, "has first_index but not last_index")
+}

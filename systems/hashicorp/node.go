@@ -210,6 +210,7 @@ func (snapshot) Release() {}
 // node serves the state.
 type node struct {
 	raft  *raft.Raft
+	log   raft.LogStore
 	state *state
 	stale bool
 
@@ -365,10 +366,12 @@ func (n *node) status(w http.ResponseWriter, _ *http.Request) {
 	for now := n.term(); now != term; now = n.term() {
 		term, role = now, n.raft.State()
 	}
-	hash, index := n.state.hash() // AppliedIndex also counts barriers, and entries that still wait for the state machine
+	hash, index := n.state.hash()  // AppliedIndex also counts barriers, and entries that still wait for the state machine
+	first, _ := n.log.FirstIndex() // 0 means unknown
 	_ = json.NewEncoder(w).Encode(map[string]any{
 		"role": strings.ToLower(role.String()), "term": term, "leader": n.leader(),
 		"commit": n.committed(), "applied": n.raft.AppliedIndex(), "state": hash, "state_at": index,
+		"first_index": first, "last_index": n.raft.LastIndex(),
 	})
 }
 
@@ -458,6 +461,7 @@ func main() {
 	begun, err := raft.HasExistingState(store, store, snapshots)
 	must(err)
 	n := &node{state: &state{content: content{Cells: map[string]cell{}, Lists: map[string][]string{}}}, stale: *stale}
+	n.log = store
 	n.raft, err = raft.NewRaft(config, n.state, store, store, snapshots, transport)
 	must(err)
 	if !begun && *peers != "" {

@@ -73,6 +73,7 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) record.Obse
 	o := record.Observation{
 		Node: node.ID, Role: s.Role, Term: s.Term, Leader: id(s.Leader), Vote: id(s.Vote), Commit: s.Commit,
 		Applied: s.Applied, State: record.NumericHash(s.StateHash),
+		FirstIndex: s.First, LastIndex: s.LastIndex, LastTerm: s.LastTerm,
 	}
 	for _, led := range s.Reigns {
 		o.Reigns = append(o.Reigns, record.Leadership(led))

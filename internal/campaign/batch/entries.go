@@ -31,7 +31,7 @@ func readEntries(tables any) (entries []checker.KnownFailure, err error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: write each entry as a table [[cells.%[1]s]] with the keys signature, link, and "+
-			"optionally causes, log and strict: %w", failure.Table, err)
+			"optionally causes, mechanism, log and strict: %w", failure.Table, err)
 	}
 	return entries, failure.Validate(entries)
 }

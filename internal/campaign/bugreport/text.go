@@ -76,7 +76,7 @@ func (r *Report) text(run fs.FS, logs bool, restart *restart) string {
 		p.code(f.Proof[1:]...)
 	}
 	if len(f.Suspects) > 0 {
-		p.printf("\nThe fault that is suspected: %s\n", f.Suspects[0].Text)
+		p.printf("\nThe fault that is suspected: %s\n", failure.SuspectText(f.Suspects[0]))
 	}
 	p.heading("Rate")
 	if m := r.minimized; m != nil {

@@ -61,6 +61,10 @@ func answerPassage(text, label string, failed bool) passage {
 		return whole(text)
 	case answers.LikelyCause, answers.Cause:
 		return prose(text, 3, essential)
+	case answers.Observed:
+		return prose(text, 3, essential)
+	case answers.Stalled:
+		return prose(text, 1, essential)
 	case answers.History:
 		return prose(text, 2, essential)
 	case answers.Warning:

@@ -26,6 +26,7 @@ type Action struct {
 	Proven                   bool
 	// Request means that it is an admin request, which has a response instead of a healing.
 	Request bool
+	Refused bool // it is a membership request that certainly had no effect
 	// EndUnknown means that its healing was not recorded, so that To and Cleared are upper bounds.
 	EndUnknown bool
 
@@ -148,7 +149,9 @@ func requests(f record.Fault) (all []Action) {
 	for _, r := range cmp.Or(f.Membership, new(membership.History)).Requests {
 		if r.Op != membership.List {
 			outcome := "sent to " + cmp.Or(r.Node, r.Member) + ": " + r.Outcome()
-			all = append(all, request(string(r.Op), r.Member, outcome, record.Span{From: r.Invoke, To: r.Return}))
+			a := request(string(r.Op), r.Member, outcome, record.Span{From: r.Invoke, To: r.Return})
+			a.Refused = r.Result == membership.Refused
+			all = append(all, a)
 		}
 	}
 	return all
@@ -228,6 +231,9 @@ func leaderFailures(f record.Fault, observations []record.Observation) (all []Ac
 	return all
 }
 
+// StarPartition is the name of a partition in which the other nodes can reach only the one that it names.
+const StarPartition = "star-partition"
+
 // partitionsAround returns the partition before a leader's failure, and the one that then lets only one node win.
 func partitionsAround(failure Action, c membership.Cut, nodes []string) []Action {
 	side := strings.Fields(c.Side)
@@ -236,7 +242,7 @@ func partitionsAround(failure Action, c membership.Cut, nodes []string) []Action
 	if c.Favored == "" {
 		return []Action{before}
 	}
-	after := Action{Name: "star-partition", Nodes: []string{c.Favored},
+	after := Action{Name: StarPartition, Nodes: []string{c.Favored},
 		Detail: "all others can reach only this node, so only it can be elected",
 		Begun:  c.End, From: c.End, To: failure.To, Cleared: failure.Cleared, EndUnknown: failure.EndUnknown,
 		Proven: true, Severs: true}

@@ -36,7 +36,6 @@ type Logs struct {
 	dated    map[string]string // the log in which each matching line with a time of day appeared first
 	searched time.Duration     // when the last search began
 
-	snapshotInstalled bool // since Restart
 }
 
 // A cursor is the position up to which a log has been searched.
@@ -95,16 +94,8 @@ func (l *Logs) Restart() {
 		l.held[i].Since, l.held[i].At = 0, 0
 	}
 	l.searched = 0
-	l.snapshotInstalled = false
 	clear(l.reports)
 }
-
-// snapshotInstalled matches the lines with which common libraries report that a snapshot has come from another node.
-var snapshotInstalled = regexp.MustCompile(`(?i)\binstalled\b.{0,20}snapshot|snapshot.{0,30}\binstalled\b|` +
-	`(applied|received) .{0,20}snapshot|install\w*[ _-]?snapshot.{0,20}(succe|complete|done)`)
-
-// SawSnapshotInstalled reports whether a node has logged that it installed a snapshot.
-func (l *Logs) SawSnapshotInstalled() bool { return l.snapshotInstalled }
 
 // Save stores how far the logs have been searched. Call it after the incidents have been recorded.
 func (l *Logs) Save() error {
@@ -225,9 +216,6 @@ func (l *Logs) search(name string, c *cursor, further bool, template record.Inci
 		}
 		if line.Further() != further || strings.HasSuffix(line.Source, cluster.SidecarLogSuffix) {
 			continue
-		}
-		if !l.snapshotInstalled && strings.Contains(line.Text, "napshot") {
-			l.snapshotInstalled = snapshotInstalled.MatchString(line.Text)
 		}
 		if l.examine(m, line.Text, file, seen[line.Source]) {
 			continue

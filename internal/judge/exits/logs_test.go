@@ -183,14 +183,3 @@ func TestTheRuntimeErrorsOfOneSearchAreOneIncident(t *testing.T) {
 	require.Equal(t, []string{message}, found[0].Log)
 	require.Equal(t, 2, found[0].Repeats)
 }
-
-func TestOnlyAnInstalledSnapshotIsNoted(t *testing.T) {
-	for line, want := range map[string]bool{
-		"raft: Installed remote snapshot": true, `"msg":"applied incoming Raft snapshot"`: true, "snapshot installed": true,
-		"raft: snapshot complete up to: index=9": false, "raft: failed to install snapshot": false,
-	} {
-		l := OpenLogs(t.TempDir(), Patterns{})
-		matchesIn(t, l, line+"\n")
-		require.Equal(t, want, l.SawSnapshotInstalled(), line)
-	}
-}

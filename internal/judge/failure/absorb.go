@@ -22,6 +22,7 @@ func mergeUnknown(failures []checker.Failure) (merged []checker.Failure) {
 	for _, f := range failures {
 		if i := slices.IndexFunc(merged, func(first checker.Failure) bool {
 			return first.Known == "" && f.Known == "" && first.Signature == f.Signature && first.Cause == f.Cause &&
+				!DifferInMechanism(first, f) &&
 				first.LogPattern == f.LogPattern && (len(first.Reasons) > 0 || len(f.Reasons) == 0)
 		}); i >= 0 {
 			Absorb(&merged[i], f)

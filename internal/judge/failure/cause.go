@@ -72,7 +72,8 @@ func explains(f, other checker.Failure) bool {
 //
 // Unrelated bugs can end in the same panic, stale value or lost write, so those stay apart unless the cause of one
 // explains the other. Other signatures say more about their bug, which shows after any fault that changes the
-// leader. A known failure always stays apart from one that is not known, or known as another bug.
+// leader, except that outages with different mechanisms stay apart. A known failure always stays apart from one that is
+// not known, or known as another bug.
 func Distinguish(failures []checker.Failure) (groups [][]int) {
 	order := make([]int, len(failures))
 	for i := range order {
@@ -86,7 +87,9 @@ func Distinguish(failures []checker.Failure) (groups [][]int) {
 		if g := slices.IndexFunc(groups, func(group []int) bool {
 			first := failures[group[0]]
 			otherFile := !IsCrash(f) && (first.Specific || f.Specific) && first.LogPattern != f.LogPattern && f.Known == ""
-			return first.Signature == f.Signature && !otherFile && first.Known == f.Known &&
+			otherMechanism := f.Known == "" &&
+				slices.ContainsFunc(group, func(j int) bool { return DifferInMechanism(failures[j], f) })
+			return first.Signature == f.Signature && !otherFile && !otherMechanism && first.Known == f.Known &&
 				(f.Known != "" || !IsCrash(f) && !isMissedWrite(f.Signature) || explains(first, f))
 		}); g >= 0 {
 			groups[g] = append(groups[g], i)

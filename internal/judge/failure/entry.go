@@ -108,7 +108,7 @@ func Offer(failures []checker.Failure) (all []checker.KnownFailure) {
 				continue
 			}
 			for _, v := range append([]checker.Variant{identityOf(f)}, f.Variants...) {
-				k := checker.KnownFailure{Signature: v.Signature, Strict: true, Link: placeholderLink}
+				k := checker.KnownFailure{Signature: v.Signature, Mechanism: v.Mechanism, Strict: true, Link: placeholderLink}
 				needsFault := !v.NeedsNoFault && !(f.NeedsNoFault && v.Signature == f.Signature)
 				if needsFault {
 					k.Causes, k.Log = []string{v.Cause}, f.LogPattern
@@ -129,7 +129,7 @@ func Offer(failures []checker.Failure) (all []checker.KnownFailure) {
 func withEntry(all []checker.KnownFailure, first int, k checker.KnownFailure) []checker.KnownFailure {
 	for i, other := range all {
 		switch {
-		case other.Signature != k.Signature || other.Log != k.Log:
+		case other.Signature != k.Signature || other.Log != k.Log || other.Mechanism != k.Mechanism:
 		case other.Causes == nil || k.Causes == nil:
 			all[i].Causes = nil
 			return all

@@ -16,6 +16,7 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/judge/actions"
 	"coup/nemesis"
 )
 
@@ -25,8 +26,11 @@ type Run struct {
 	Ops     []history.Op
 	Final   time.Duration // when the final reads began; 0 if there were none
 	Events  []nemesis.Event
-	Logs    Logs
-	Known   []checker.KnownFailure
+	// Observations and Actions explain the failures, and tell the mechanisms of outages apart.
+	Observations []record.Observation
+	Actions      []actions.Action
+	Logs         Logs
+	Known        []checker.KnownFailure
 	// Data returns the directories in Logs.Dir with the data on which the nodes of a reason failed.
 	Data func(record.Reason) []string
 }
@@ -76,6 +80,9 @@ func Group(reasons []record.Reason, run Run) []checker.Failure {
 	addTornWriteSuspects(symptoms, run.Ops, faults)
 	findIncomplete(symptoms, run)
 	dateRecoveries(symptoms, run.Ops)
+	for _, s := range symptoms {
+		s.mechanism = run.record().Mechanism(s.facts())
+	}
 	lossFirst := map[string]int{lostWrite: -1} // it explains other anomalies
 	slices.SortStableFunc(symptoms, func(a, b *symptom) int {
 		return cmp.Or(cmp.Compare(a.role, b.role), cmp.Compare(a.strength(), b.strength()),
@@ -95,6 +102,7 @@ func Group(reasons []record.Reason, run Run) []checker.Failure {
 	slices.SortStableFunc(groups, func(a, b []*symptom) int {
 		return cmp.Or(cmp.Compare(a[0].onset(), b[0].onset()), record.Compare(a[0].Verdict, b[0].Verdict))
 	})
+	dropLateSuspects(symptoms, run.Ops, faults)
 	var failures []checker.Failure
 	for _, group := range groups {
 		failures = append(failures, describe(group, faults, run))
@@ -108,7 +116,7 @@ func (s *symptom) findGroup(groups [][]*symptom, known knownSymptoms) int {
 	find := func(fits func(g []*symptom) bool) int {
 		return slices.IndexFunc(groups, func(g []*symptom) bool { return fits(g) && !known.wouldHide(g[0], s) })
 	}
-	same := find(func(g []*symptom) bool { return g[0].signature() == s.signature() })
+	same := find(func(g []*symptom) bool { return g[0].signature() == s.signature() && !known.separates(g, s) })
 	cause := find(func(g []*symptom) bool {
 		return slices.ContainsFunc(g, func(other *symptom) bool { // a consequence explains nothing further
 			return (other.role == g[0].role || s.role == summary) && s.followsFrom(other)
@@ -124,19 +132,24 @@ func (s *symptom) findGroup(groups [][]*symptom, known knownSymptoms) int {
 func (s *symptom) identity(first *symptom, faults []*fault) checker.Variant {
 	old := s.formerIn(first)
 	return checker.Variant{Signature: s.signature(), Cause: s.cause(faults), FormerSignature: old.signature,
-		FormerCause: old.cause, Alias: s.alias, CauseAlias: s.causeAlias(faults)}
+		FormerCause: old.cause, Alias: s.alias, CauseAlias: cmp.Or(s.prior, s).causeAlias(faults),
+		PriorCause: s.priorCause(faults), Mechanism: s.mechanism}
 }
 
 // identityOf returns the names of a failure's first symptom.
 func identityOf(f checker.Failure) checker.Variant {
 	return checker.Variant{Signature: f.Signature, Cause: f.Cause, FormerSignature: f.FormerSignature,
-		FormerCause: f.FormerCause, Alias: f.Alias, CauseAlias: f.CauseAlias}
+		FormerCause: f.FormerCause, Alias: f.Alias, CauseAlias: f.CauseAlias, PriorCause: f.PriorCause,
+		Mechanism: f.Mechanism}
 }
 
 // variant returns what a known failure must list to cover s in the group that begins with first. ok is false if the
 // entry for first covers s in any case.
 func (s *symptom) variant(first *symptom, faults []*fault) (v checker.Variant, ok bool) {
 	v = s.identity(first, faults)
+	if s.mechanism == "" || first.mechanism == "" { // nothing tells the two apart
+		v.Mechanism = first.mechanism
+	}
 	switch {
 	case s.role == summary:
 		return v, s.count > 0
@@ -166,6 +179,15 @@ func (k knownSymptoms) failure(s *symptom) checker.Failure {
 		k.alone[s] = describe([]*symptom{s}, k.faults, k.run)
 	}
 	return k.alone[s]
+}
+
+// separates reports whether s is an outage with another mechanism than one in a group. An entry with a log but no
+// mechanism keeps them together, since that log may be in only one of them.
+func (k knownSymptoms) separates(group []*symptom, s *symptom) bool {
+	return slices.ContainsFunc(group, func(other *symptom) bool { return differ(other.mechanism, s.mechanism) }) &&
+		!slices.ContainsFunc(k.run.Known, func(entry checker.KnownFailure) bool {
+			return entry.Mechanism == "" && entry.Log != "" && Matches(entry, k.failure(group[0]))
+		})
 }
 
 // wouldHide reports whether s must stay out of the group that begins with first, because an entry for first would also
@@ -252,19 +274,19 @@ const mostSuspects = 3
 // describe returns the failure for a group of symptoms, of which the first is the primary one.
 func describe(group []*symptom, faults []*fault, run Run) checker.Failure {
 	first, proof := group[0], group[0]
-	f := checker.Failure{Title: first.title(), Signature: first.signature(), Anomaly: first.anomaly,
+	f := checker.Failure{Signature: first.signature(), Anomaly: first.anomaly,
 		Kind:  first.Anomaly.Kind,
 		Cause: first.cause(faults), Verdict: first.Verdict, Checker: first.Checker, At: first.At, Nodes: first.nodes}
 	own := first.identity(first, faults)
 	f.FormerSignature, f.FormerCause, f.Alias = own.FormerSignature, own.FormerCause, own.Alias
-	f.CauseAlias = own.CauseAlias
+	f.CauseAlias, f.PriorCause, f.Mechanism = own.CauseAlias, own.PriorCause, own.Mechanism
 	f.Specific, f.LogPattern = first.distinction()
 	f.Uncertain, f.Transient = first.uncertain && first.damage.origin == nil || isStray(group), first.transient
 	for _, s := range group {
 		f.Symptoms, f.Hint = f.Symptoms+s.count, cmp.Or(f.Hint, s.Hint)
 		// The proof must fit the suspects, which are those of the first symptom.
 		if s.signature() == f.Signature && s.role == first.role && s.suspect() == first.suspect() &&
-			s.index != omitted && len(s.Proof) > 0 && len(s.Proof) < len(proof.Proof) {
+			s.origin() == first.origin() && s.index != omitted && len(s.Proof) > 0 && len(s.Proof) < len(proof.Proof) {
 			proof = s
 		}
 		if v, needed := s.variant(first, faults); needed && v != own && !slices.Contains(f.Variants, v) {
@@ -281,6 +303,10 @@ func describe(group []*symptom, faults []*fault, run Run) checker.Failure {
 		}
 	}
 	f.Symptoms, f.Suspects = max(1, f.Symptoms), first.describeSuspects(faults, run.Logs)
+	if first.prior != nil {
+		f.PriorSuspect = &first.prior.describeSuspects(faults, run.Logs)[0]
+	}
+	proof.tell(&f, run)
 	return f
 }
 

@@ -88,7 +88,7 @@ var qualifiers = map[string]string{
 
 // SuspectText returns the text of a suspect for people, with the qualifiers of crash points spelled out. The stored
 // text keeps them, because the patterns of known failures may match them.
-func SuspectText(s checker.Suspect) string { return SpellOutPoints(s.Text) }
+func SuspectText(s checker.Suspect) string { return SpellOutPoints(cmp.Or(s.Action, s.Text)) }
 
 // SpellOutPoints replaces the qualifier of each crash point that a text has between backquotes with words.
 func SpellOutPoints(text string) string {

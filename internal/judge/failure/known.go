@@ -13,6 +13,7 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/internal/judge/crashlog"
+	"coup/internal/judge/diagnosis"
 	"coup/internal/plaintext"
 	"coup/internal/secret"
 )
@@ -46,6 +47,8 @@ func validate(k checker.KnownFailure) error {
 			"run `coup check` on a run that shows the failure, and copy the entry that it prints", k.Signature)
 	case len(k.Log) > maxLogPattern:
 		return fmt.Errorf("log has %d bytes, but the limit is %d: match a part of one line", len(k.Log), maxLogPattern)
+	case k.Mechanism != "" && !slices.Contains(diagnosis.Mechanisms, k.Mechanism):
+		return fmt.Errorf("no outage can have the mechanism %q: use one of %q", k.Mechanism, diagnosis.Mechanisms)
 	case slices.Contains(k.Causes, ""):
 		return errors.New("causes has an empty string: remove it")
 	}
@@ -97,6 +100,15 @@ func hasVariant(k checker.KnownFailure, v checker.Variant) bool {
 	if len(k.Causes) == 0 && k.Log == "" && placeless.MatchString(retyped(k.Signature)) {
 		return false
 	}
+	if k.Mechanism != "" && k.Mechanism != v.Mechanism {
+		return false
+	}
+	if v.PriorCause != "" && !hasCause(v.Cause) {
+		prior := v
+		if prior.Cause, prior.PriorCause = v.PriorCause, ""; hasVariant(k, prior) {
+			return true
+		}
+	}
 	if !k.Strict && v.Cause == partitionAndKill && hasCause(Partition) { // its former name
 		v.Cause = Partition
 	}
@@ -143,8 +155,12 @@ func lists(known []checker.KnownFailure, v checker.Variant) bool {
 
 func hasLog(k checker.KnownFailure, f checker.Failure) bool {
 	lines := f.Proof
-	if len(f.Suspects) > 0 {
-		lines = slices.Concat(lines, []string{f.Suspects[0].Text, SuspectText(f.Suspects[0])}, f.Suspects[0].Log)
+	suspects := slices.Clip(f.Suspects[:min(1, len(f.Suspects))])
+	if f.PriorSuspect != nil {
+		suspects = append(suspects, *f.PriorSuspect)
+	}
+	for _, s := range suspects {
+		lines = slices.Concat(lines, []string{s.Text, SpellOutPoints(s.Text), SuspectText(s)}, s.Log)
 	}
 	log, err := regexp.Compile(logPattern(k))
 	return err == nil && slices.ContainsFunc(lines, func(line string) bool {
@@ -210,6 +226,9 @@ func NearMisses(failures []checker.Failure, known []checker.KnownFailure) (sente
 			case !coversSignature(k, identityOf(f)) && wasTooBroad(k, identityOf(f)):
 				text = fmt.Sprintf("The known failure %s no longer covers this failure, because its signature also stood for "+
 					"unrelated ones. The signature is now %s.", k.Link, tomlString(f.Signature))
+			case k.Mechanism != "" && k.Mechanism != f.Mechanism:
+				text = fmt.Sprintf("The known failure %s has the same signature, but another mechanism. If this is the same "+
+					"bug, remove its mechanism.", k.Link)
 			case !hasVariant(k, identityOf(f)):
 				text = fmt.Sprintf("The known failure %s has the same signature, but another cause. If this is the same bug, "+
 					"add %s to its causes.", k.Link, tomlString(f.Cause))
@@ -237,6 +256,9 @@ func Format(entries []checker.KnownFailure) (lines []string) {
 		lines = append(lines, "[["+Table+"]]", "signature = "+tomlString(k.Signature))
 		if len(causes) > 0 {
 			lines = append(lines, "causes = ["+strings.Join(causes, ", ")+"]")
+		}
+		if k.Mechanism != "" {
+			lines = append(lines, "mechanism = "+tomlString(k.Mechanism))
 		}
 		if k.Log != "" {
 			lines = append(lines, "log = "+tomlString(k.Log))

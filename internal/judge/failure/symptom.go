@@ -52,6 +52,8 @@ type symptom struct {
 	damage     damage
 	incomplete []incompleteFile
 	former     former
+	prior      *symptom            // the symptom before dropLateSuspects changed its suspects, or nil
+	mechanism  string              // see checker.Failure
 	alias      string              // see checker.Failure
 	others     []crashlog.Identity // the other errors that a process reported before this crash
 }

@@ -37,6 +37,7 @@ const (
 	Hint        = "check first"
 	LikelyCause = "likely cause"
 	Cause       = "cause" // in place of LikelyCause, once a rerun has confirmed it
+	Observed    = "observed"
 	Commits     = "commits"
 	Reproduce   = "reproduce"
 	Evidence    = "evidence"
@@ -47,6 +48,7 @@ const (
 	survived    = "survived"
 	Faults      = "faults" // in place of Survived, if the system failed
 	Failover    = "failover"
+	Stalled     = "stalled"
 	NotTested   = "not tested"
 	Warning     = "warning"
 	TestMore    = "test more"
@@ -98,6 +100,7 @@ func (t Test) Answers() Answers {
 	}
 	a.Add(label, faults(r))
 	a.Add(Failover, failover(r))
+	a.Add(Stalled, stalled(disruptions(r)))
 	a.Add(NotTested, t.notTested())
 	return a
 }
@@ -113,6 +116,17 @@ func (a *Answers) Add(label, text string) {
 func (a Answers) Without(labels ...string) Answers {
 	a.Lines = slices.DeleteFunc(slices.Clone(a.Lines), func(l Line) bool { return slices.Contains(labels, l.Label) })
 	return a
+}
+
+// Split returns the lines that describe the failure, and those that summarize the whole test.
+func (a Answers) Split() (failure, test []Line) {
+	if i := slices.IndexFunc(a.Lines, func(l Line) bool {
+		return !slices.Contains([]string{Status, Hint, LikelyCause, Cause, Observed, Commits, Reproduce, Evidence, Others},
+			l.Label)
+	}); i >= 0 {
+		return a.Lines[:i], a.Lines[i:]
+	}
+	return a.Lines, nil
 }
 
 // Describes reports whether f is the failure that the answers lead with.

@@ -143,7 +143,9 @@ func TestAPassNamesTheSnapshotsThatItNeverSaw(t *testing.T) {
 	gaps := func() string { return textOf(Of("", checker.Report{Verdict: record.Pass, Scope: s}), NotTested) }
 	require.Equal(t, "no snapshot was seen", gaps())
 	s.Snapshots = new(true)
-	require.Equal(t, "no node logged that it installed a snapshot", gaps())
+	require.Equal(t, "whether a node caught up from a snapshot is unknown", gaps())
+	s = s.Merge(&record.Scope{LogBounds: true})
+	require.Equal(t, "no node was seen to catch up from a snapshot", gaps())
 	s = s.Merge(&record.Scope{SnapshotInstalled: true})
 	require.NotContains(t, gaps(), "snapshot")
 }
@@ -163,4 +165,19 @@ func TestPartsOfOtherFaultsAreNotCalledUntested(t *testing.T) {
 	a := Of("", checker.Report{Verdict: record.Pass, Scope: &record.Scope{
 		UntestedClasses: []string{"network", "process", "clock"}, Disruptions: &record.Disruptions{Partitions: 3}}})
 	require.Equal(t, "process, clock faults; network faults on their own", textOf(a, NotTested))
+}
+
+func TestElectionsAndLongStallsAreNamed(t *testing.T) {
+	answers := func(d record.Disruptions, outage time.Duration) Answers {
+		scope := &record.Scope{Disruptions: &d}
+		return Of("", checker.Report{Verdict: record.Pass, Scope: scope.Merge(scope),
+			Stats: stats.Stats{Gap: record.Span{To: outage}}})
+	}
+	a := answers(record.Disruptions{Elections: 2, Failovers: map[int64]int{500: 1}, Stalled: 20 * time.Second,
+		LongestStall: 15 * time.Second}, 0)
+	require.Equal(t, "median 500ms, longest 500ms (2 measured, of 4 elections)", textOf(a, Failover))
+	require.Equal(t, "coup or its machine did not run for 40.0s, and for up to 15.0s at a time", textOf(a, Stalled))
+	a = answers(record.Disruptions{Stalled: 9 * time.Second, LongestStall: time.Second}, 40*time.Second)
+	require.Equal(t, "none was measured; longest outage of any kind 40.0s", textOf(a, Failover))
+	require.Empty(t, textOf(a, Stalled))
 }

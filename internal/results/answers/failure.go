@@ -42,6 +42,7 @@ func (f *Failure) lines() []Line {
 	a.Add(Hint, f.Hint)
 	cause, _ := CauseOf(f.Failure)
 	a.Lines = append(a.Lines, cause)
+	a.Add(Observed, strings.Join(f.Observed, " "))
 	a.Add(Commits, f.Commits.String())
 	if f.Command != "" {
 		a.Lines = append(a.Lines, Line{Label: Reproduce, Command: f.Command})
@@ -74,19 +75,21 @@ func CauseOf(f checker.Failure) (line Line, details string) {
 // same reports whether two failures are one, of which b may have been made readable.
 func same(a, b checker.Failure) bool {
 	equal := func(x, y string) bool { return x == y || format.Readable(x) == y }
-	return a.At == b.At && equal(a.Signature, b.Signature) && equal(a.Cause, b.Cause) && equal(a.Known, b.Known)
+	return a.At == b.At && equal(a.Signature, b.Signature) && equal(a.Cause, b.Cause) && equal(a.Known, b.Known) &&
+		a.Mechanism == b.Mechanism
 }
 
 // mostOthers is the number of further failures that are named.
 const mostOthers = 2
 
-// otherTitles names the failures besides the leading one that are not known, once for each signature.
+// otherTitles names the failures besides the leading one that are not known, once for each signature and
+// mechanism.
 func otherTitles(all []checker.Failure, leading checker.Failure) string {
 	var titles []string
-	seen := map[string]bool{leading.Signature: true}
+	seen := map[[2]string]bool{{leading.Signature, leading.Mechanism}: true}
 	for _, f := range all {
-		if f.Known == "" && !seen[f.Signature] {
-			seen[f.Signature] = true
+		if name := [2]string{f.Signature, f.Mechanism}; f.Known == "" && !seen[name] {
+			seen[name] = true
 			titles = append(titles, f.Title)
 		}
 	}
@@ -130,7 +133,8 @@ func (f *Failure) LinkTo(dir, link string) bool {
 	run := filepath.Join(dir, filepath.FromSlash(link))
 	r, _ := rundir.LoadVerdict(run) // a missing verdict has no failures
 	i := slices.IndexFunc(r.DistinctFailures, func(other checker.Failure) bool {
-		return other.Signature == f.Signature && other.Cause == f.Cause && other.Known == f.Known
+		return other.Signature == f.Signature && other.Cause == f.Cause && other.Known == f.Known &&
+			other.Mechanism == f.Mechanism
 	})
 	if i < 0 {
 		return false

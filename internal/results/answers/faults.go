@@ -70,23 +70,45 @@ func disruptions(r checker.Report) *record.Disruptions {
 	return cmp.Or(r.Scope.Disruptions, new(record.Disruptions))
 }
 
-// failover says how long clients waited for a new leader. It adds a longer outage, since a leader that fails together
-// with other faults is not timed.
+// failover says how long clients waited for a new leader. It adds a longer outage, since a failover without a
+// majority is not timed.
 func failover(r checker.Report) string {
-	count, median, longest := disruptions(r).FailoverTimes()
+	d := disruptions(r)
+	count, median, longest := d.FailoverTimes()
 	if count == 0 && (r.Scope.Disruptions == nil || r.Scope.Undercounted) {
 		return ""
 	}
+	measured := format.Count(count) + " measured"
+	if d.Elections > count {
+		measured += ", of " + format.Of(d.Elections, "election")
+	}
 	text := "none was measured"
-	if count == 1 {
-		text = format.Latency(longest) + " (1 measured)"
-	} else if count > 1 {
-		text = fmt.Sprintf("median %s, longest %s (%s measured)", format.Latency(median), format.Latency(longest),
-			format.Count(count))
+	switch {
+	case count > 1:
+		text = fmt.Sprintf("median %s, longest %s (%s)", format.Latency(median), format.Latency(longest), measured)
+	case count == 1:
+		text = fmt.Sprintf("%s (%s)", format.Latency(longest), measured)
+	case d.Elections > 0:
+		text += ", of " + format.Of(d.Elections, "election")
 	}
 	const margin = 100 * time.Millisecond // the two are measured differently
-	if outage := r.Stats.Gap.Length(); outage > longest+margin && r.Scope.Disruptions.LeaderKills+count > 0 {
+	if outage := r.Stats.Gap.Length(); outage > longest+margin && (d.LeaderKills+count > 0 || outage >= longStall) {
 		text += "; longest outage of any kind " + format.Latency(outage)
+	}
+	return text
+}
+
+// longStall is the length from which a stall or an outage is always mentioned.
+const longStall = 2 * time.Second
+
+// stalled says for how long nothing was tested because coup did not run, or returns "" if no stall was long.
+func stalled(d *record.Disruptions) string {
+	if d.LongestStall < longStall {
+		return ""
+	}
+	text := "coup or its machine did not run for " + format.Time(d.Stalled)
+	if format.Time(d.Stalled) != format.Time(d.LongestStall) {
+		text += ", and for up to " + format.Time(d.LongestStall) + " at a time"
 	}
 	return text
 }

@@ -78,17 +78,19 @@ func attemptedClasses(s *record.Scope, f checker.Failure) (classes []string) {
 	return classes
 }
 
-// unseenSnapshot says what is unknown about snapshots, which many bugs need. A simulator has no logs to show them.
+// unseenSnapshot says what is unknown about snapshots, which many bugs need. A simulator does not report them.
 func unseenSnapshot(s *record.Scope) string {
 	switch {
 	case s.SnapshotInstalled || len(s.Background) > 0:
 		return ""
 	case s.Snapshots != nil && !*s.Snapshots:
 		return "no snapshot was seen"
-	case s.Leaders > 1 || slices.Contains(s.Injected, nemesis.IsolateLeader.Name):
-		return "no node logged that it installed a snapshot"
+	case s.Leaders <= 1 && !slices.Contains(s.Injected, nemesis.IsolateLeader.Name):
+		return ""
+	case s.LogBounds:
+		return "no node was seen to catch up from a snapshot"
 	}
-	return ""
+	return "whether a node caught up from a snapshot is unknown"
 }
 
 // NextStep returns the one change that would strengthen the pass of a run most. It returns "" for any other verdict,

@@ -188,7 +188,7 @@ func sameBug(a, b checker.Failure) bool {
 }
 
 func sameSample(a, b checker.Failure) bool {
-	return sameName(a, b) && a.Cause == b.Cause && a.LogPattern == b.LogPattern &&
+	return sameName(a, b) && a.Cause == b.Cause && a.LogPattern == b.LogPattern && !failure.DifferInMechanism(a, b) &&
 		slices.EqualFunc(a.Variants, b.Variants, func(v, w checker.Variant) bool {
 			return v.Signature == w.Signature && v.Cause == w.Cause
 		})

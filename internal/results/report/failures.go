@@ -57,6 +57,9 @@ func FailureLines(f checker.Failure) (lines []FailureLine) {
 			lines = append(lines, line)
 		}
 	}
+	if len(f.Observed) > 0 {
+		lines = append(lines, FailureLine{Label: answers.Observed, Text: strings.Join(f.Observed, " ")})
+	}
 	if f.Uncertain {
 		lines = append(lines, FailureLine{Label: "uncertain", Text: "The evidence does not single out a fault."})
 	}
@@ -86,7 +89,8 @@ func FailureDetails(f checker.Failure, a answers.Answers) []FailureLine {
 		return lines
 	}
 	lines = slices.DeleteFunc(lines, func(line FailureLine) bool {
-		return line.Label == answers.Hint || line.Label == "control" || line.Label == "uncertain" && len(f.Suspects) > 0
+		return line.Label == answers.Hint || line.Label == answers.Observed || line.Label == "control" ||
+			line.Label == "uncertain" && len(f.Suspects) > 0
 	})
 	if len(f.Suspects) == 0 || f.NeedsNoFault {
 		return lines
@@ -113,20 +117,27 @@ func FailureSummary(f checker.Failure) string {
 // A failureView is a failure as the HTML report shows it.
 type failureView struct {
 	checker.Failure
+	N       int  // its index in the verdict
+	Leading bool // the answers describe it
 	Heading string
 	Summary string
 	Lines   []FailureLine
 	Shown   *reasonView // the source of the proof; nil if it is in another run
 	Run     string      // in a series, the report of the run that showed it
-	Moment  string      // the part of the timeline from the first suspect to the symptom, as a URL fragment; may be empty
+	// Period is the part of the timeline that shows it, as a URL fragment, and Selected the moment in it.
+	// Both are zero if its time is unknown.
+	Period   string
+	Selected time.Duration
 }
 
-// failureViews returns the view of each failure. reasons has the views of all reasons.
+// failureViews returns the view of each failure, beginning with the one that the answers describe. reasons has the
+// views of all reasons.
 func failureViews(failures []checker.Failure, reasons []reasonView, done []actions.Action,
 	a answers.Answers) (views []failureView) {
-	for _, f := range failures {
-		view := failureView{Failure: f, Heading: f.Title, Summary: FailureSummary(f), Lines: FailureDetails(f, a)}
-		if len(failures) == 1 && a.Describes(f) {
+	for i, f := range failures {
+		view := failureView{Failure: f, N: i, Leading: a.Describes(f) && (len(views) == 0 || !views[0].Leading),
+			Heading: f.Title, Summary: FailureSummary(f), Lines: FailureDetails(f, a)}
+		if view.Leading {
 			view.Heading = "Evidence"
 		} else if f.Known != "" {
 			view.Heading += " (known)"
@@ -138,18 +149,43 @@ func failureViews(failures []checker.Failure, reasons []reasonView, done []actio
 		if recent := leadUp(f, done); len(recent) > 0 {
 			view.Lines = append(view.Lines, FailureLine{"actions", "The last ones before the symptom, and those still active:", recent})
 		}
-		from, to := f.At, f.At
-		if len(f.Suspects) > 0 {
-			from, to = f.Suspects[0].At, cmp.Or(f.At, f.Suspects[0].At+5*time.Second)
-		}
-		if margin := time.Second/2 + (to-from)/10; f.In != "" {
+		if f.In != "" {
 			view.Run = path.Join(f.In, fileReport)
-		} else if to > 0 {
-			view.Moment = fmt.Sprintf("%.3f-%.3f", max(0, from-margin).Seconds(), (to + margin).Seconds())
+		} else if view.Selected = momentOf(f); view.Selected > 0 {
+			shown := periodOf(f)
+			view.Period = fmt.Sprintf("%.3f-%.3f", shown.From.Seconds(), shown.To.Seconds())
 		}
-		views = append(views, view)
+		if view.Leading {
+			views = slices.Insert(views, 0, view)
+		} else {
+			views = append(views, view)
+		}
 	}
 	return views
+}
+
+// momentOf returns the time of the symptom that a failure describes, or else that of its first suspect, or else 0.
+func momentOf(f checker.Failure) time.Duration {
+	if at := cmp.Or(f.Moment, f.At); at > 0 || len(f.Suspects) == 0 {
+		return at
+	}
+	return f.Suspects[0].At
+}
+
+// periodOf returns the part of the timeline that shows a failure: from its first suspect, unless that is so long ago
+// that the symptom would be too small to see, until shortly after the symptom has appeared.
+func periodOf(f checker.Failure) record.Span {
+	const shortest, longest, ofOutage = time.Second, 15 * time.Second, 5 * time.Second
+	to := momentOf(f)
+	from := to - shortest
+	if len(f.Suspects) > 0 {
+		from = min(from, max(cmp.Or(f.Suspects[0].ActionAt, f.Suspects[0].At), to-longest))
+	}
+	if f.Verdict == record.Unavailable || cmp.Or(f.Moment, f.At) == 0 {
+		to += ofOutage
+	}
+	margin := time.Second/2 + (to-from)/10
+	return record.Span{From: max(0, from-margin), To: to + margin}
 }
 
 // maxLeadUp is the number of actions that a failure lists.
@@ -157,6 +193,7 @@ const maxLeadUp = 6
 
 // leadUp describes the last actions that began before a failure, and the earlier faults that were still active.
 func leadUp(f checker.Failure, done []actions.Action) (lines []string) {
+	f.At = cmp.Or(f.Moment, f.At)
 	if f.At == 0 && f.Verdict == record.Unavailable && len(f.Suspects) > 0 && !f.Suspects[0].FirstStart {
 		f.At = record.Never // it was seen after the last fault
 	}
@@ -178,13 +215,13 @@ func suspectedActions(f checker.Failure, done []actions.Action) (parts []actions
 	}
 	first := f.Suspects[0]
 	for _, a := range done {
-		if a.FaultID != first.ID || a.Begun < first.At {
+		if a.FaultID != first.ID || a.Begun < max(first.At, first.ActionAt) {
 			continue
 		}
-		if first.Within != "" { // the later ones are suspects of their own
+		if first.Within != "" || first.Action != "" { // it is one action
 			return []actions.Action{a}
 		}
-		if len(parts) == 0 || a.Begun <= f.At && !a.Request {
+		if len(parts) == 0 || a.Begun <= momentOf(f) && !a.Request {
 			parts = append(parts, a)
 		}
 	}

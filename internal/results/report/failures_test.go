@@ -97,3 +97,37 @@ func TestAnOutageThatOutlastedTheFaultsListsTheLastActions(t *testing.T) {
 	outage := checker.Failure{Verdict: record.Unavailable, Suspects: []checker.Suspect{{Fault: "split"}}}
 	require.Len(t, leadUp(outage, []actions.Action{{Name: "split", Begun: 1, Cleared: 2}}), 1)
 }
+
+// Catches a page whose headline, evidence and picture belong to different failures.
+func TestThePageOpensWithOneFailure(t *testing.T) {
+	known := checker.Failure{Title: "Known", Signature: "a", Verdict: record.Violation, Known: "link", At: 5 * time.Second,
+		Proof: []string{"first proof"}}
+	fresh := checker.Failure{Title: "New", Signature: "b", Verdict: record.Violation, At: 20 * time.Second,
+		Moment: 50 * time.Second, Observed: []string{"n1 had led term 4 for 37ms."}, Proof: []string{"second proof"},
+		Suspects: []checker.Suspect{{At: 6 * time.Second, Text: "The membership was changed.", Action: "n2 was killed.",
+			ActionAt: 45 * time.Second}}}
+	failed := checker.Report{Verdict: record.Violation, DistinctFailures: []checker.Failure{known, fresh}}
+	run, dir := record.Evidence{Timeline: record.Timeline{End: time.Minute}}, t.TempDir()
+	var page strings.Builder
+	require.NoError(t, writeReport(&page, dir, rundir.Info{}, run, failed, drawTimeline(run, failed), nil,
+		Answers(dir, failed)))
+	rest := page.String()
+	for _, next := range []string{"</b> New</h1>", "n2 was killed.", "n1 had led term 4", `data-moment="44.000-51.000"`,
+		"second proof", `<figure`, "first proof"} {
+		var found bool
+		_, rest, found = strings.Cut(rest, next)
+		require.True(t, found, next)
+	}
+	require.NotContains(t, page.String(), "The membership was changed")
+}
+
+func TestAJUnitFailureSaysWhatWentWrong(t *testing.T) {
+	failed := checker.Report{Checkers: []checker.Result{{Name: "keys", Verdict: record.Violation, Summary: "20 are fine"}},
+		Reasons: []record.Reason{{Checker: "keys", Verdict: record.Violation, Text: "k1 is not linearizable."}}}
+	var text strings.Builder
+	require.NoError(t, writeJUnit(&text, rundir.Info{}, failed))
+	require.Contains(t, text.String(), `message="k1 is not linearizable."`)
+	failed.DistinctFailures = []checker.Failure{{Checker: "keys", Verdict: record.Violation, Title: "A write was lost"}}
+	require.NoError(t, writeJUnit(&text, rundir.Info{}, failed))
+	require.Contains(t, text.String(), `message="A write was lost"`)
+}

@@ -39,7 +39,8 @@ func writeLongSoak(t *testing.T, dir string) {
 		}
 	}
 	course.Growth = monitor.Log()
-	checked := checker.Report{Verdict: record.Pass, Scope: &record.Scope{Keys: 9, LinearizableOps: 90},
+	checked := checker.Report{Verdict: record.Pass, Scope: &record.Scope{Keys: 9, LinearizableOps: 90,
+		Disruptions: &record.Disruptions{LeaderExits: 4320, Failovers: map[int64]int{500: 4319, 1000: 1}}},
 		Checkers: []checker.Result{{Name: checker.NameLinearizability, Verdict: record.Pass}},
 		Recovery: []stats.Recovery{{Fault: stats.LeaderExit, Count: 4320, Median: time.Second / 2, Longest: time.Second}}}
 	info := rundir.Info{Name: "soak", Timeline: record.Timeline{End: whole}}

@@ -86,7 +86,7 @@ func writeJUnit(w io.Writer, info rundir.Info, report checker.Report, growth ...
 			suite.skip("checker", result.Name, result.Summary)
 			continue
 		}
-		suite.add("checker", result.Name, result.Verdict, result.Summary, texts)
+		suite.add("checker", result.Name, result.Verdict, messageOf(result, report), texts)
 	}
 	for _, fault := range report.Faults {
 		message := fmt.Sprintf("%d of %d injected, %d healed", fault.Installed, attempts(fault), fault.Healed)
@@ -111,6 +111,21 @@ func writeJUnit(w io.Writer, info rundir.Info, report checker.Report, growth ...
 	}
 	suite.addScope(report)
 	return suite.write(w)
+}
+
+// messageOf returns what went wrong in a checker. Its summary would mostly count what went right.
+func messageOf(result checker.Result, report checker.Report) string {
+	for _, f := range report.DistinctFailures {
+		if f.Checker == result.Name && f.Verdict == result.Verdict {
+			return f.Title
+		}
+	}
+	for _, reason := range report.Reasons {
+		if reason.Checker == result.Name && reason.Verdict == result.Verdict {
+			return reason.Text
+		}
+	}
+	return result.Summary
 }
 
 // writeCases writes the given test cases. It numbers those that have the same name, which CI systems would merge.

@@ -75,11 +75,13 @@ type reported struct {
 	Weaker     []reasonView // the other reasons
 	Scope      []ScopeLine
 	Answers    answers.Answers
-	Age        string // of the cluster, in a window of a soak
-	Tables     struct{ Operations, Failures, Faults, Impact, Recipe, Parts, Membership, PodEvents [][]string }
-	Failovers  [][]string
-	Endpoints  [][]string
-	Joint      []string // outcomes of concurrent membership changes
+	// Story and Summary divide the answers, if the page opens with a failure and its timeline.
+	Story, Summary answers.Answers
+	Age            string // of the cluster, in a window of a soak
+	Tables         struct{ Operations, Failures, Faults, Impact, Recipe, Parts, Membership, PodEvents [][]string }
+	Failovers      [][]string
+	Endpoints      [][]string
+	Joint          []string // outcomes of concurrent membership changes
 }
 
 // writeReport writes a self-contained HTML report with the given timeline drawing. parts is the table of runs in a
@@ -104,6 +106,9 @@ func writeReport(w io.Writer, dir string, info rundir.Info, evidence record.Evid
 	}
 	reasons := reasonViews(dir, where, report, parts != nil)
 	r.Distinct = failureViews(report.DistinctFailures, reasons, actions.Of(evidence), a)
+	if len(r.Distinct) > 0 && r.Distinct[0].Leading {
+		r.Story.Lines, r.Summary.Lines = a.Split()
+	}
 	for i, reason := range reasons {
 		switch {
 		case slices.ContainsFunc(r.Distinct, func(f failureView) bool { return f.Shown == &reasons[i] }):

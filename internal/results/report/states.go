@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"coup/checker/record"
@@ -93,10 +94,13 @@ func respondsAgain(evidence record.Evidence, node string, after time.Duration) t
 	return record.Never
 }
 
+// absent begins the state of a node that is not even a learner.
+const absent = "not a member"
+
 // memberStates returns the membership of the nodes, as it was last listed or acknowledged. It is empty if no fault
 // changed the membership.
 func memberStates(faults []record.Fault, nodes []string) []state {
-	const voter, learner, absent = "voter", "learner", "not a member"
+	const voter, learner = "voter", "learner"
 	const joining, leaving = "to become a voter", "to be removed" // after a deferred change
 	type change struct {
 		Node, Text string
@@ -186,5 +190,27 @@ func statesOf(evidence record.Evidence) clusterStates {
 	slices.SortFunc(c.Nodes, shortFirst)
 	c.Nodes = slices.Compact(c.Nodes)
 	c.Members = memberStates(evidence.Faults, c.Nodes)
+	c.Roles = withStoppedSpares(c.Roles, c.Members)
 	return c
+}
+
+// withStoppedSpares marks the periods in which a node did not respond while it was no member. coup stops such nodes.
+func withStoppedSpares(roles, members []state) (all []state) {
+	for _, role := range roles {
+		for _, m := range members {
+			from, to := max(role.From, m.From), min(role.To, m.To)
+			if role.Class != "silent" || m.Node != role.Node || !strings.HasPrefix(m.Text, absent) || from >= to {
+				continue
+			}
+			if role.From < from {
+				all = append(all, state{role.Node, role.Class, role.Text, role.From, from})
+			}
+			all = append(all, state{role.Node, "outsider", "not in use", from, to})
+			role.From = to
+		}
+		if role.From < role.To || role.Class != "silent" {
+			all = append(all, role)
+		}
+	}
+	return all
 }

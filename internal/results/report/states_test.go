@@ -59,3 +59,10 @@ func TestAMemberThatWasAddedForAQuorumTestIsAVoter(t *testing.T) {
 	require.Equal(t, []state{{"n5", "voter", "voter", 1, 3}, {"n5", "outsider", "not a member", 3, record.Never}},
 		memberStates([]record.Fault{grow}, []string{"n5"}))
 }
+
+func TestAStoppedSpareNodeIsNotDrawnAsUnresponsive(t *testing.T) {
+	roles := []state{{"n1", "silent", "no response", 1, 9}, {"n4", "silent", "no response", 1, 9}}
+	members := []state{{"n4", "outsider", "learner", 0, 2}, {"n4", "outsider", absent, 2, 7}}
+	require.Equal(t, []state{roles[0], {"n4", "silent", "no response", 1, 2}, {"n4", "outsider", "not in use", 2, 7},
+		{"n4", "silent", "no response", 7, 9}}, withStoppedSpares(roles, members))
+}

@@ -16,6 +16,7 @@ import (
 	"coup/history"
 	"coup/internal/format"
 	"coup/internal/judge"
+	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
 )
 
@@ -59,10 +60,15 @@ func newViewer(dir string, info rundir.Info, evidence record.Evidence, report ch
 	drawing template.HTML) viewer {
 	events := EventLines(evidence, math.MinInt64, record.Never, false)
 	var moments []time.Duration
+	if i := answers.Leading(report.Verdict, report.DistinctFailures); i >= 0 && momentOf(report.DistinctFailures[i]) > 0 {
+		moments = append(moments, momentOf(report.DistinctFailures[i])) // the first is selected
+	}
 	for _, f := range report.DistinctFailures {
-		if f.At > 0 {
-			moments = append(moments, f.At)
-			events = append(events, rundir.Line{At: f.At, Node: "failure", Text: f.Title})
+		if at := cmp.Or(f.Moment, f.At); at > 0 {
+			if !slices.Contains(moments, at) {
+				moments = append(moments, at)
+			}
+			events = append(events, rundir.Line{At: at, Node: "failure", Text: f.Title})
 		}
 		for _, s := range f.Suspects {
 			moments = append(moments, s.At)
@@ -101,7 +107,8 @@ func WriteViewer(w io.Writer, dir string) error {
 	}
 	evidence = forDisplay(evidence)
 	var unchecked checker.Report
-	return reportPage.ExecuteTemplate(w, "viewer", newViewer(dir, info, evidence, unchecked, drawTimeline(evidence, unchecked)))
+	shown := newViewer(dir, info, evidence, unchecked, drawTimeline(evidence, unchecked))
+	return reportPage.ExecuteTemplate(w, "whole viewer", shown)
 }
 
 // forDisplay returns a copy of the evidence whose texts are safe to show, and whose faults include the first start's.

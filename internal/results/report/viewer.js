@@ -111,7 +111,7 @@ async function mountViewer() {
     select(+a.dataset.at);
     draw();
   });
-  let zoom = 1, scale = 1, ops, trace, showLogs, selected;
+  let zoom = 1, scale = 1, ops, trace, showLogs, selected, visible;
   const time = x => (x + figure.scrollLeft) / scale / zoom / width * end; // the time at a pixel offset from the labels, in ms
   const shown = () => figure.clientWidth - left * scale;
   const unstretch = e => {
@@ -167,6 +167,7 @@ async function mountViewer() {
   function look(from, to) { // in ms
     size(end / Math.max(to - from, 20) * shown() / width / scale);
     figure.scrollLeft = from / end * width * zoom * scale;
+    visible = [from, to];
     draw();
   }
   // Show the part that the URL fragment names: a range such as #t=4.2-5.1, a time, or an element.
@@ -178,15 +179,18 @@ async function mountViewer() {
       if (!range[2]) select(at * 1e6);
       figure.scrollIntoView({block: "nearest"});
     } else if (location.hash) { const part = document.getElementById(location.hash.slice(1)); part?.closest("details")?.setAttribute("open", ""); part?.scrollIntoView(); }
-    else { // Without a fragment, open on the first failure: from its suspect to its symptom.
-      const moment = document.querySelector("[data-moment]")?.dataset.moment.split("-");
+    else { // Without a fragment, open on the first failure: from its suspect to its symptom, with the operations on its key.
+      const failure = document.querySelector("[data-moment]"), moment = failure?.dataset.moment.split("-");
+      const key = failure?.querySelector("[data-key]")?.dataset.key;
+      if (ops?.some(o => o.key == key)) { $("key").value = key; select(selected); }
       if (moment) look(moment[0] * 1e3, Math.min(moment[1] * 1e3, end));
     }
   }
   window.onhashchange = follow;
-  window.onresize = () => size(zoom);
+  window.onresize = () => zoom > 1 && visible ? look(...visible) : size(zoom);
   let later;
   figure.onscroll = () => { draw(); range(); clearTimeout(later); later = setTimeout(() => {
+    visible = [time(0), time(shown())];
     if (zoom > 1) history.replaceState(null, "", `#t=${(time(0) / 1e3).toFixed(3)}-${(time(shown()) / 1e3).toFixed(3)}`);
   }, 300); };
   figure.onwheel = e => { if (e.ctrlKey || e.metaKey) { e.preventDefault(); size(zoom * 1.2 ** (-e.deltaY / 40), e.clientX - figure.getBoundingClientRect().left - left * scale); } };

@@ -183,7 +183,6 @@ func (r *running) finishLogs() (n int) {
 	if err := r.logs.finish(now, func(i record.Incident) error { n++; return r.Incident(i) }); err != nil {
 		r.problem("The nodes' logs could not be searched: %v.", err)
 	}
-	r.info.Scope.SnapshotInstalled = r.logs.logs.SawSnapshotInstalled()
 	return n
 }
 

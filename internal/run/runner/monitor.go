@@ -10,6 +10,7 @@ import (
 
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/judge/diagnosis"
 )
 
 // roleLeader is a leader's Role.
@@ -24,6 +25,7 @@ type monitor struct {
 	diverged  map[string]bool          // nodes that have been recorded with a hash that another node contradicts
 	reset     bool                     // treat every response of the next round as a change
 	committed uint64                   // the highest commit index that a node has reported
+	snapshots diagnosis.SnapshotWatch
 }
 
 func newMonitor() *monitor {
@@ -37,6 +39,7 @@ func (m *monitor) saw(round []record.Observation) (news []record.Observation, le
 	maps.DeleteFunc(m.last, func(node string, _ record.Observation) bool {
 		return !slices.ContainsFunc(round, func(o record.Observation) bool { return o.Node == node })
 	})
+	m.snapshots.Observe(round)
 	diverging := m.newlyDiverged(round)
 	for _, o := range round {
 		before, known := m.last[o.Node]

@@ -231,6 +231,7 @@ func (r *running) note(l *loop) {
 	r.info.Problems = append(r.info.Problems, l.problems...)
 	r.info.Findings = append(r.info.Findings, l.found()...)
 	r.info.Scope.MaxValueSize = l.sizes.largest
+	r.info.Scope.SnapshotInstalled = l.monitor.snapshots.Installed
 	if system, ok := r.System.(interface{ ScopeNotes() []string }); ok {
 		notes := system.ScopeNotes()
 		if r.info.Scope.Note(notes...); slices.Contains(notes, sqlspec.NoIndex) {

@@ -100,6 +100,13 @@ type Answer struct {
 	// StateHash is a hash of the node's keys and values after entry Applied, as text, and must be read atomically with
 	// Applied. coup then checks that nodes at the same index have the same hash.
 	StateHash string `json:"state_hash,omitempty"`
+	// LastIndex and LastTerm, in the response to "role", identify the last entry of the node's log. coup uses them to
+	// explain a failure.
+	LastIndex uint64 `json:"last_index,omitempty"`
+	LastTerm  uint64 `json:"last_term,omitempty"`
+	// FirstIndex is the index of the first entry that the log still has. With LastIndex, it shows that a node has caught
+	// up from a snapshot.
+	FirstIndex uint64 `json:"first_index,omitempty"`
 	// Server, in the response to "role", identifies the server behind an address that a failover may move. It must not
 	// change when that server restarts.
 	Server string `json:"server,omitempty"`

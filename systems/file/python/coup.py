@@ -20,7 +20,8 @@ or an acquire that returns False found another value, or another holder. There m
 attributes scan = True and lasts = 3.0, after how many seconds without a request a connection is made anew.
 
 To let coup compare the replicas, role returns {"value": "leader", "applied": index, "state_hash": text}: the index of the
-last entry that the node has applied, and a hash of its keys and values at that index, as a string or an integer.
+last entry that the node has applied, and a hash of its keys and values at that index, as a string or an integer. The
+fields "term", "first_index", "last_index" and "last_term" let coup explain a failure, and recognize a snapshot.
 
 A cas may also return 1 or 0, such as a count of changed rows. A class with read and write but no cas is tested without
 compare-and-set. To be sent deletes and large values, declare them: operations = ["delete", "large-values"]. The method

@@ -1,0 +1,72 @@
+package failure
+
+import (
+	"slices"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/internal/judge/actions"
+	"coup/internal/judge/diagnosis"
+)
+
+func (r Run) record() diagnosis.Record {
+	return diagnosis.Record{Observations: r.Observations, Ops: r.Ops, Actions: r.Actions}
+}
+
+// facts returns the symptom in the form that package diagnosis explains.
+func (s *symptom) facts() diagnosis.Symptom {
+	d := diagnosis.Symptom{Kind: s.Anomaly.Kind, Nodes: s.nodes, Key: s.Anomaly.Key, Since: s.since, At: s.at,
+		Outage: s.role == outage || s.role == partial}
+	if d.Outage {
+		d.Since = s.onset()
+	}
+	if s.firstStart { // the observations are those of another cluster
+		d.Since, d.At = record.Never, record.Never
+	}
+	return d
+}
+
+// titleEndings completes the title of an outage by its mechanism.
+var titleEndings = map[string]string{
+	diagnosis.Unresponsive:    ", and its nodes did not respond",
+	diagnosis.FailedElections: ", and its elections kept failing",
+	diagnosis.NoLeader:        ", and had no leader",
+	diagnosis.UnstableLeader:  ", and its leader kept changing",
+	diagnosis.StuckLeader:     ", although it had a leader",
+}
+
+// tell sets the parts of a failure that must all belong to one symptom: the one that its proof shows.
+func (s *symptom) tell(f *checker.Failure, run Run) {
+	facts := s.facts()
+	f.Title, f.Observed = s.title()+titleEndings[s.mechanism], run.record().Facts(facts)
+	if facts.Moment() != record.Never {
+		f.Moment = facts.Moment()
+	}
+	if s.Hint != "" {
+		f.Hint = s.Hint
+	}
+	if len(f.Suspects) == 0 {
+		return
+	}
+	if trigger, found := diagnosis.Trigger(s.origin().parts(run.Actions), facts); found && trigger.Within != "" {
+		f.Suspects[0].Action, f.Suspects[0].ActionAt = run.record().Describe(trigger), trigger.Begun
+	}
+}
+
+// parts returns the actions of a fault that is a suspect as a whole although it has several: a reconfiguration, or a
+// fault with a lead-up. The calls of a maintenance operation are no such parts.
+func (f *fault) parts(all []actions.Action) []actions.Action {
+	if f.source.Operation != "" || f.source.Within != "" && len(f.source.Steps()) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(a actions.Action) bool {
+		other := f.source.Within != "" && !a.Request // an action beside f is a suspect of its own
+		return a.FaultID != f.ID || a.Begun < f.begun || a.Begun > f.cleared || other
+	})
+}
+
+// DifferInMechanism reports whether two failures are outages that the nodes' roles tell apart.
+func DifferInMechanism(a, b checker.Failure) bool { return differ(a.Mechanism, b.Mechanism) }
+
+// differ reports whether two mechanisms are known and not the same.
+func differ(a, b string) bool { return a != "" && b != "" && a != b }

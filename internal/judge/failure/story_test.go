@@ -1,0 +1,122 @@
+package failure
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/checker"
+	"coup/checker/record"
+	"coup/cluster"
+	"coup/history"
+	"coup/history/membership"
+	"coup/internal/judge/actions"
+	"coup/internal/judge/diagnosis"
+	"coup/nemesis"
+)
+
+func outageBetween(from, to time.Duration) record.Reason {
+	return record.Anomaly{Kind: record.AnomalyOutage, Since: from * time.Second, At: to * time.Second}.
+		Reason(record.Unavailable, "No operation succeeded from %d s.", from)
+}
+
+// onN1 returns the events of a fault on n1, with times in seconds.
+func onN1(id int, name string, from, to time.Duration, o nemesis.Outcome) []nemesis.Event {
+	o.Result, o.Targets = nemesis.ResultInstalled, []string{"n1"}
+	from, to = from*time.Second, to*time.Second
+	return []nemesis.Event{
+		{ID: id, Fault: name, Phase: nemesis.Install, Start: from, End: from + time.Second/2, Outcome: o},
+		{ID: id, Fault: name, Phase: nemesis.Heal, Start: to, End: to,
+			Outcome: nemesis.Outcome{Result: nemesis.ResultHealed}},
+	}
+}
+
+func killOfN1(id int, from, to time.Duration) []nemesis.Event {
+	return onN1(id, "kill-node", from, to,
+		nemesis.Outcome{Processes: map[string]cluster.ProcessState{"n1": {State: "dead"}}})
+}
+
+func isolationOfN1(id int, from, to time.Duration) []nemesis.Event {
+	return onN1(id, "isolate-leader", from, to, nemesis.Outcome{Links: []cluster.Link{{From: "n1", To: "n2"}}})
+}
+
+func TestOutagesWithDifferentMechanismsAreTwoFailures(t *testing.T) {
+	run := Run{Observations: []record.Observation{{Node: "n1", Role: "leader", Term: 2},
+		{Node: "n2", Role: "follower", Term: 2}, {Node: "n1", Time: 99 * time.Second, Role: "follower", Term: 2}}}
+	reasons := []record.Reason{outageBetween(10, 40), outageBetween(50, 80), outageBetween(100, 130)}
+	failures := Group(reasons, run)
+	require.Len(t, failures, 2)
+	require.Equal(t, []string{"outage", diagnosis.StuckLeader, "outage", diagnosis.NoLeader},
+		[]string{failures[0].Signature, failures[0].Mechanism, failures[1].Signature, failures[1].Mechanism})
+	stored := checker.Failure{Signature: "outage", Cause: NoFault} // by a release without mechanisms
+	require.Equal(t, [][]int{{0, 1}, {2}}, Distinguish(append([]checker.Failure{stored}, failures...)))
+
+	links := func(entries ...checker.KnownFailure) (all []string) {
+		require.NoError(t, Validate(entries))
+		run.Known = entries
+		for _, f := range Group(reasons, run) {
+			all = append(all, f.Known)
+		}
+		return all
+	}
+	require.Equal(t, []string{"old", "old"}, links(checker.KnownFailure{Signature: "outage", Link: "old"}))
+	require.Equal(t, []string{"old"}, links(checker.KnownFailure{Signature: "outage", Log: "from 10 s", Link: "old"}))
+	offered := Offer(failures)
+	require.Equal(t, []string{placeholderLink, ""}, links(offered[0]))
+	require.Contains(t, Format(offered), `mechanism = "no leader"`)
+	offered[0].Mechanism = "bad luck"
+	require.ErrorContains(t, Validate(offered), "no outage can have the mechanism")
+}
+
+func TestAFaultThatCameTooLateIsNoSuspect(t *testing.T) {
+	write := func(at time.Duration, outcome history.Type) history.Op {
+		return history.Op{F: history.Write, Invoke: at * time.Second, Return: at * time.Second, Outcome: outcome}
+	}
+	staleRead := record.Anomaly{Kind: record.AnomalyMissedWrite, Nodes: []string{"n1"}, Since: 29 * time.Second,
+		At: 30*time.Second + time.Millisecond}.Reason(record.Violation, "A read is stale.")
+	for name, c := range map[string]struct {
+		reason record.Reason
+		ops    []history.Op
+		cause  string
+	}{
+		"kill at the end of an outage": {outageBetween(20, 31), nil, Partition},
+		"stuck before the kill": {outageBetween(31, 60), []history.Op{write(2, history.OK), write(8, history.Fail)},
+			Partition},
+		"served until the kill":    {outageBetween(31, 60), []history.Op{write(8, history.Fail), write(29, history.OK)}, Kill},
+		"response before the kill": {staleRead, nil, Partition},
+	} {
+		run := Run{Members: []string{"n1", "n2", "n3"}, Ops: c.ops,
+			Events: append(isolationOfN1(1, 2, 4), killOfN1(2, 30, 31)...)}
+		require.Equal(t, c.cause, Group([]record.Reason{c.reason}, run)[0].Cause, name)
+		signature := Group([]record.Reason{c.reason}, run)[0].Signature
+		for _, entry := range []checker.KnownFailure{{Causes: []string{c.cause}}, {Causes: []string{Kill}, Log: "was killed"}} {
+			entry.Signature, entry.Strict, entry.Link = signature, true, "link"
+			run.Known = []checker.KnownFailure{entry}
+			require.Equal(t, "link", Group([]record.Reason{c.reason}, run)[0].Known, "%s: %v", name, entry)
+		}
+	}
+}
+
+func TestAFailureDescribesOneSymptomAndOneAction(t *testing.T) {
+	stale := func(node string, at time.Duration, operations int) record.Reason {
+		r := record.Anomaly{Kind: record.AnomalyMissedWrite, Nodes: []string{node}, At: at * time.Second}.
+			Reason(record.Violation, "%s is stale.", node)
+		r.Proof = make([]record.Operation, operations)
+		return r
+	}
+	killed := func(node string, at time.Duration) actions.Action {
+		return actions.Action{Name: "kill", Within: "concurrent-reconfig", FaultID: 1, Nodes: []string{node},
+			Killed: []string{node}, Proven: true, Begun: at * time.Second, To: record.Never, Cleared: record.Never}
+	}
+	run := Run{Events: onN1(1, "concurrent-reconfig", 5, 70, nemesis.Outcome{Membership: new(membership.History)}),
+		Actions: []actions.Action{killed("n1", 9), killed("n2", 39), killed("n3", 60)},
+		Observations: []record.Observation{{Node: "n1"},
+			{Node: "n3", Time: 40*time.Second - 37*time.Millisecond, Role: "leader", Term: 4}}}
+	f := Group([]record.Reason{stale("n2", 10, 5), stale("n3", 40, 2)}, run)[0]
+	require.Equal(t, []any{"n3 returned a stale value", "n3 is stale.", 40 * time.Second, 10 * time.Second},
+		[]any{f.Title, f.Proof[0], f.Moment, f.At})
+	require.Equal(t, []string{"n3 had led term 4 for 37ms."}, f.Observed)
+	require.Equal(t, "n2 was killed at 39.0s (kill, in concurrent-reconfig).", SuspectText(f.Suspects[0]))
+	require.True(t, Matches(checker.KnownFailure{Signature: staleValue, Log: "membership was changed"}, f))
+}

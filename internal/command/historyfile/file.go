@@ -66,7 +66,7 @@ func (h *File) scan(handleBatch func([]history.Event) error) error {
 				values.Argument(e.Value)
 				continue
 			}
-			migrate.Event(e)
+			migrate.HistoryEvent(e)
 			value, held := e.Value, e.Held
 			if values.Result(e); (e.Value != value || e.Held != held) && h.writesStrings() {
 				e.Value, e.Held = value, held

@@ -18,8 +18,8 @@ func (r Run) Operations(ops []history.Op) {
 	}
 }
 
-// Event converts an event of a history file without a run, whose version is unknown.
-func Event(e *history.Event) { e.Findings = findingsOf(e.Findings, e.SQL, e.Error) }
+// HistoryEvent converts an event of a history file without a run, whose version is unknown.
+func HistoryEvent(e *history.Event) { e.Findings = findingsOf(e.Findings, e.SQL, e.Error) }
 
 // findingsOf returns today's value of history.Event.Findings, given the stored fields.
 func findingsOf(findings, sql, failure string) string {

@@ -68,7 +68,7 @@ a JSON record as its time, level, message and fields. For the raw text, pipe the
 	return cmd
 }
 
-// showLogs prints the logs of the run in dir during a period, with its operations. nil means the whole run, without them.
+// showLogs prints the logs and operations of the run in dir during a period. nil means all logs, without operations.
 func (a *app) showLogs(dir string, period *record.Span, marked []string, only bool) error {
 	info, evidence, err := judge.LoadEvents(dir, period)
 	if err != nil {

@@ -26,7 +26,7 @@ func TestSoundNodesBehave(t *testing.T) {
 	for seed := range uint64(seeds) {
 		run := o.Draw(seed)
 		c := tracecheck.New()
-		world, err := NewWorld(run.Options, true, c.Take)
+		world, err := newSimulatedWorld(run.Options, true, c.Take)
 		require.NoError(t, err)
 		runner.Trial{Options: run.Options, Faults: run.Faults, World: world}.Play(t.Context())
 		world.Close()

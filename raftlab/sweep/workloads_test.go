@@ -29,7 +29,7 @@ func TestEachWorkloadRunsInTheSimulator(t *testing.T) {
 
 			run := o.Draw(1)
 			run.Options.Trouble = nil
-			world, err := NewWorld(run.Options, false, nil)
+			world, err := newSimulatedWorld(run.Options, false, nil)
 			require.NoError(t, err)
 			defer world.Close()
 			evidence := runner.Trial{Options: run.Options, World: world}.Play(t.Context())

@@ -15,9 +15,9 @@ import (
 // World adapts a simulated cluster to runner.Simulation.
 type World struct{ *sim.World }
 
-// NewWorld returns the simulated cluster for a run. If unchecked is true, the invariant checker is disabled. If actions
-// is not nil, it receives the action log.
-func NewWorld(o runner.Options, unchecked bool, actions func(actionlog.Action)) (World, error) {
+// newSimulatedWorld returns the simulated cluster for a run. If unchecked is true, the invariant checker is disabled.
+// If actions is not nil, it receives the action log.
+func newSimulatedWorld(o runner.Options, unchecked bool, actions func(actionlog.Action)) (World, error) {
 	return newWorld(o, unchecked, actions, nil)
 }
 
@@ -26,7 +26,7 @@ func Simulator(o runner.Options) (simulate func(dir string) (runner.Simulation, 
 	logged := func() error { return nil }
 	simulate = func(dir string) (runner.Simulation, error) {
 		if !o.ActionLog {
-			return NewWorld(o, false, nil)
+			return newSimulatedWorld(o, false, nil)
 		}
 		file, err := os.Create(filepath.Join(dir, "actions.ndjson"))
 		if err != nil {
@@ -35,7 +35,7 @@ func Simulator(o runner.Options) (simulate func(dir string) (runner.Simulation, 
 		buffer := bufio.NewWriterSize(file, 1<<20)
 		lines, failed := actionlog.NewWriter(buffer), error(nil)
 		logged = func() error { return errors.Join(failed, buffer.Flush(), file.Close()) }
-		return NewWorld(o, false, func(a actionlog.Action) { failed = cmp.Or(failed, lines.Write(a)) })
+		return newSimulatedWorld(o, false, func(a actionlog.Action) { failed = cmp.Or(failed, lines.Write(a)) })
 	}
 	return simulate, func() error { return logged() }
 }

@@ -20,8 +20,8 @@ import (
 	"coup/raftnode/wire/record"
 )
 
-// ErrTooLarge fails a request that exceeds Options.MaxMessageBytes. The request is not sent.
-var ErrTooLarge = errors.New("bus: message is too large")
+// errMessageTooLarge fails a request that exceeds Options.MaxMessageBytes. The request is not sent.
+var errMessageTooLarge = errors.New("bus: message is too large")
 
 // A Resolver returns the possible bus addresses of a peer, as host:port, in order of preference. It is called for every
 // connection attempt, and must not block.
@@ -264,7 +264,7 @@ func (b *GRPC) enqueue(to raft.NodeID, r *request) error {
 	}
 	switch {
 	case r.size > b.o.MaxMessageBytes:
-		return ErrTooLarge
+		return errMessageTooLarge
 	case l.down != nil:
 		return l.down
 	case l.pending >= b.o.MaxPending, l.pendingBytes+r.size > b.o.MaxPendingBytes:

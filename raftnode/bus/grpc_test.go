@@ -270,7 +270,7 @@ func TestQueueIsBounded(t *testing.T) {
 	}{
 		{"by count", Options{MaxPending: 5}, ErrQueueFull, 5},
 		{"by bytes", Options{MaxPendingBytes: 3500}, ErrQueueFull, 3},
-		{"by message", Options{MaxMessageBytes: 1000}, ErrTooLarge, 0},
+		{"by message", Options{MaxMessageBytes: 1000}, errMessageTooLarge, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.options.ID, c.options.Resolver, c.options.RequestTimeout = "a", book, time.Minute

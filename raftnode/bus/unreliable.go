@@ -15,8 +15,8 @@ import (
 // Faults describes the faults of the messages that a node sends.
 type Faults = faultspec.MessageFaults
 
-// MostLate is the maximum delay of a message.
-const MostLate = 10 * time.Second
+// maxMessageDelay is the maximum delay of a message.
+const maxMessageDelay = 10 * time.Second
 
 func validateFaults(f Faults) error {
 	for _, s := range []struct {
@@ -28,8 +28,8 @@ func validateFaults(f Faults) error {
 		}
 	}
 	switch {
-	case f.Longest < 0 || f.Longest > MostLate:
-		return fmt.Errorf("longest_ns: must be from 0 to %v", MostLate)
+	case f.Longest < 0 || f.Longest > maxMessageDelay:
+		return fmt.Errorf("longest_ns: must be from 0 to %v", maxMessageDelay)
 	case f.Longest == 0 && f.Late+f.Twice > 0:
 		return errors.New("longest_ns: must be positive if messages are delayed")
 	}

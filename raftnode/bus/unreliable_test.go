@@ -33,7 +33,7 @@ func (a *arrivals) sendAll(u *Unreliable, n int) {
 		h(raft.Message{Type: raft.MsgHeartbeat, ReadRound: uint64(i)})
 		time.Sleep(time.Millisecond)
 	}
-	time.Sleep(MostLate)
+	time.Sleep(maxMessageDelay)
 	synctest.Wait()
 }
 
@@ -51,7 +51,7 @@ func TestWhatBecomesOfMessages(t *testing.T) {
 		{"all lost", Faults{Lost: 1, Seed: 1}, 0},
 		{"late", Faults{Late: 0.25, Longest: time.Second, Seed: 1}, 1},
 		{"twice", Faults{Twice: 0.25, Longest: time.Second, Seed: 1}, 1.25},
-		{"all of it", Faults{Lost: 0.2, Late: 0.5, Twice: 0.3, Longest: MostLate, Seed: 1}, 1.1},
+		{"all of it", Faults{Lost: 0.2, Late: 0.5, Twice: 0.3, Longest: maxMessageDelay, Seed: 1}, 1.1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -108,7 +108,7 @@ func TestTheSeedSaysWhichMessages(t *testing.T) {
 func TestFaultsThatMakeNoSense(t *testing.T) {
 	for _, f := range []Faults{
 		{Lost: -0.1}, {Lost: 1.1}, {Lost: math.NaN()}, {Late: 0.1}, {Twice: 0.1}, {Longest: -1},
-		{Late: 0.1, Longest: MostLate + 1},
+		{Late: 0.1, Longest: maxMessageDelay + 1},
 	} {
 		var u Unreliable
 		require.Error(t, u.Break(f), "%+v", f)

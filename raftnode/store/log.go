@@ -11,8 +11,8 @@ import (
 // ErrNotEmpty is returned by Bootstrap if the store has already been bootstrapped. The store is unchanged.
 var ErrNotEmpty = errors.New("store: not empty")
 
-// ErrNotBootstrapped is returned for a write to a store that has not been bootstrapped.
-var ErrNotBootstrapped = errors.New("store: not bootstrapped")
+// errNoBootstrap is returned for a write to a store that has not been bootstrapped.
+var errNoBootstrap = errors.New("store: not bootstrapped")
 
 // An extent is the summary of a store's content that is needed to validate writes. Both store implementations share it.
 // The zero extent describes an empty store.
@@ -31,7 +31,7 @@ type extent struct {
 // reject. at is called with an index in [base, end].
 func (x extent) after(hs *raft.HardState, entries []raft.Entry, at func(index uint64) (chain, error)) (extent, error) {
 	if !x.bootstrapped {
-		return x, ErrNotBootstrapped
+		return x, errNoBootstrap
 	}
 	if hs != nil {
 		if err := wire.HardState.Check(*hs); err != nil {

@@ -46,7 +46,7 @@ func (n content) resume(chunks uint64) (next uint64, checksum uint32) {
 // withChunk validates a TakeChunk, and returns the resulting extent.
 func (x extent) withChunk(c raft.Chunk) (extent, error) {
 	if !x.bootstrapped {
-		return x, ErrNotBootstrapped
+		return x, errNoBootstrap
 	}
 	if c.Number == 0 {
 		x.taken = content{}
@@ -62,7 +62,7 @@ func (x extent) withChunk(c raft.Chunk) (extent, error) {
 // it.
 func (x extent) publish(s raft.Snapshot, at func(index uint64) (chain, error)) (extent, error) {
 	if !x.bootstrapped {
-		return x, ErrNotBootstrapped
+		return x, errNoBootstrap
 	}
 	if err := wire.Snapshot.Check(s); err != nil {
 		return x, fmt.Errorf("store: refusing to publish: %w", err)
@@ -87,7 +87,7 @@ func (x extent) publish(s raft.Snapshot, at func(index uint64) (chain, error)) (
 // gather validates a Gather, and returns the resulting extent.
 func (x extent) gather(g raft.ReceivedChunk) (extent, error) {
 	if !x.bootstrapped {
-		return x, ErrNotBootstrapped
+		return x, errNoBootstrap
 	}
 	if g.Chunk.Number == 0 {
 		if err := wire.Snapshot.Check(g.Snapshot); err != nil {
@@ -131,7 +131,7 @@ func (x *extent) receive(c raft.Chunk) error {
 // install validates an Install, and returns the resulting extent: an empty log whose base is s.
 func (x extent) install(s raft.Snapshot, hs *raft.HardState) (extent, error) {
 	if !x.bootstrapped {
-		return x, ErrNotBootstrapped
+		return x, errNoBootstrap
 	}
 	if !s.Same(x.receiving) || !s.Configuration.Equal(x.receiving.Configuration) {
 		return x, fmt.Errorf("store: refusing to install: the snapshot at %d is not the one that was received, at %d",
@@ -161,7 +161,7 @@ func (x extent) install(s raft.Snapshot, hs *raft.HardState) (extent, error) {
 // compact validates a Compact, and returns the resulting extent. Compacting to the current base changes nothing.
 func (x extent) compact(base raft.Base, at func(index uint64) (chain, error)) (extent, error) {
 	if !x.bootstrapped {
-		return x, ErrNotBootstrapped
+		return x, errNoBootstrap
 	}
 	if err := wire.Base.Check(base); err != nil {
 		return x, fmt.Errorf("store: refusing to compact: %w", err)

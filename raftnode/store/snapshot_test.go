@@ -516,7 +516,7 @@ func TestSnapshotsNeedBase(t *testing.T) {
 			func(s Store) error { return s.Compact(raft.Base{}) },
 		} {
 			s := open()
-			require.ErrorIs(t, do(s), ErrNotBootstrapped)
+			require.ErrorIs(t, do(s), errNoBootstrap)
 			require.NoError(t, s.Close())
 		}
 	})

@@ -136,7 +136,7 @@ func TestBootstrapOfJoiner(t *testing.T) {
 
 func TestSaveNeedsBase(t *testing.T) {
 	conform(t, func(t *testing.T, open func() Store) {
-		require.ErrorIs(t, open().Save(&raft.HardState{Term: 1}, nil), ErrNotBootstrapped)
+		require.ErrorIs(t, open().Save(&raft.HardState{Term: 1}, nil), errNoBootstrap)
 	})
 }
 

@@ -12,11 +12,11 @@ import (
 // renamedFlags maps the former names of coup's flags to today's.
 var renamedFlags = map[string]string{"max-reign": "max-leadership", "out": "output", "raftnode": "binary"}
 
-// Arguments returns a stored command line of coup in today's flags and fault names. It may start with the program's
-// name. Words that need no change stay as they are.
-func Arguments(stored []string) []string { return argumentsOf("", stored) }
+// currentArguments returns a stored command line of coup in today's flags and fault names. It may start with the
+// program's name. Words that need no change stay as they are.
+func currentArguments(stored []string) []string { return argumentsOf("", stored) }
 
-// argumentsOf is like [Arguments], for a run that tested a system unless its command line names another.
+// argumentsOf is like currentArguments, for a run that tested a system unless its command line names another.
 func argumentsOf(tested string, stored []string) []string {
 	words := slices.Clone(stored)
 	flags := flagsIn(words)
@@ -40,11 +40,11 @@ func argumentsOf(tested string, stored []string) []string {
 		case name == "faults":
 			f.set(faultList(system, f.value()))
 		case name == "recipe":
-			f.set(FaultName(f.value()))
+			f.set(currentFaultName(f.value()))
 		case name == "node-flag":
 			f.set(nodeFlag(system, f.value()))
 		case name == "consistency", name == "reads":
-			f.set(Consistency(f.value()))
+			f.set(currentConsistency(f.value()))
 		case name == "jobs" && slices.Contains(words[:min(2, len(words))], "bisect"):
 			f.rename("workers")
 		}
@@ -52,8 +52,11 @@ func argumentsOf(tested string, stored []string) []string {
 	return words
 }
 
-// ShellLine is like [Arguments], for a command line that was stored as one text, such as the one that repeats a run.
-func ShellLine(stored string) string { return strings.Join(Arguments(strings.Split(stored, " ")), " ") }
+// currentShellLine is like currentArguments, for a command line that was stored as one text, such as the one that
+// repeats a run.
+func currentShellLine(stored string) string {
+	return strings.Join(currentArguments(strings.Split(stored, " ")), " ")
+}
 
 // resolveFaultsFile replaces --faults-file in the command line of a run with the faults that the run has read from it,
 // since the file may have changed or be gone. Its command to repeat it has those.
@@ -146,7 +149,7 @@ func faultList(system, stored string) string {
 	items := strings.Split(stored, ",")
 	for i, item := range items {
 		if _, name, _ := splitItem(item); isRaftnodeSystem(system) || name == "rest" { // every system had that group
-			item = FaultName(item)
+			item = currentFaultName(item)
 		}
 		items[i] = aimedAtLeader.ReplaceAllString(withoutConditions(item), "${1}-leader${2}")
 	}

@@ -20,14 +20,14 @@ func TestFaultNameKeepsWhatSurroundsTheName(t *testing.T) {
 		"island": "isolated-removal", "-rest": "-corruption", "rehang:3": "switch-upstream:3",
 		"strangers@fsync=2": "unknown-members@fsync=2", "islands": "islands", "kill@island": "kill@island",
 	} {
-		require.Equal(t, want, FaultName(stored))
+		require.Equal(t, want, currentFaultName(stored))
 	}
 }
 
 func TestAUsersFaultKeepsItsName(t *testing.T) {
-	require.Equal(t, "island:2", FaultName("island:2", "island"))
-	require.Equal(t, "island", FaultNameOf("mine.toml", "island"))
-	require.Equal(t, "rest", FaultNameOf("mine.toml", "rest"))
+	require.Equal(t, "island:2", currentFaultName("island:2", "island"))
+	require.Equal(t, "island", currentFaultNameOf("mine.toml", "island"))
+	require.Equal(t, "rest", currentFaultNameOf("mine.toml", "rest"))
 }
 
 func TestStoredCommandLinesGetTodaysSpellings(t *testing.T) {
@@ -54,14 +54,14 @@ func TestStoredCommandLinesGetTodaysSpellings(t *testing.T) {
 			want = stored
 		}
 		words := strings.Fields(stored)
-		require.Equal(t, strings.Fields(want), Arguments(words))
+		require.Equal(t, strings.Fields(want), currentArguments(words))
 		require.Equal(t, strings.Fields(stored), words, "the argument was changed")
-		require.Equal(t, want, ShellLine(want))
+		require.Equal(t, want, currentShellLine(want))
 	}
 }
 
 func TestStoredOptionsGetTodaysSpellings(t *testing.T) {
-	converted := Options([]byte(`{"seed":18446744073709551615,"faults":["island:2","kill=leader"],
+	converted := currentOptions([]byte(`{"seed":18446744073709551615,"faults":["island:2","kill=leader"],
 		"schedule":[{"fault":"island"}],"earlier_turns":{"rehang":1},"node_flags":["--at-max-reign=abdicate"],
 		"consistency":"linearizability","max_reign_ns":1,"repeat":"coup soak --max-reign 1s"}`))
 	require.JSONEq(t, `{"seed":18446744073709551615,"faults":["isolated-removal:2","kill=leader"],
@@ -70,7 +70,7 @@ func TestStoredOptionsGetTodaysSpellings(t *testing.T) {
 		"repeat":"coup soak --max-leadership 1s"}`, string(converted))
 	require.Contains(t, string(converted), "18446744073709551615")
 	for _, same := range []string{`{"system": "mine.toml", "faults": ["island"]}`, "null", "[", ""} {
-		require.Equal(t, same, string(Options([]byte(same))))
+		require.Equal(t, same, string(currentOptions([]byte(same))))
 	}
 }
 

@@ -20,10 +20,10 @@ var renamedFaults = map[string]string{
 	"strangers":                  "unknown-members",
 }
 
-// FaultName returns today's name of a built-in fault or group. The name may be written as in --faults, with a leading
-// dash, an @event, a =value or a :weight, all of which are kept. custom lists the names of the system's own faults,
-// which never change.
-func FaultName(stored string, custom ...string) string {
+// currentFaultName returns today's name of a built-in fault or group. The name may be written as in --faults, with a
+// leading dash, an @event, a =value or a :weight, all of which are kept. custom lists the names of the system's own
+// faults, which never change.
+func currentFaultName(stored string, custom ...string) string {
 	dash, name, suffix := splitItem(stored)
 	if slices.Contains(custom, name) {
 		return stored
@@ -31,13 +31,14 @@ func FaultName(stored string, custom ...string) string {
 	return dash + cmp.Or(renamedFaults[strings.ToLower(name)], name) + suffix
 }
 
-// FaultNameOf is like [FaultName] for a record that does not say which faults are the system's own. system is the value
-// of --system. Only raftnode has the renamed faults, so the same name in another system belongs to the user.
-func FaultNameOf(system, stored string) string {
+// currentFaultNameOf is like currentFaultName for a record that does not say which faults are the system's own. system
+// is the value of --system. Only raftnode has the renamed faults, so the same name in another system belongs to the
+// user.
+func currentFaultNameOf(system, stored string) string {
 	if !isRaftnodeSystem(system) {
 		return stored
 	}
-	return FaultName(stored)
+	return currentFaultName(stored)
 }
 
 func isRaftnodeSystem(name string) bool { return name == "" || strings.EqualFold(name, "raftnode") }
@@ -64,8 +65,8 @@ var formerGuarantees = map[string]string{
 	"staleread":            "stale-reads",
 }
 
-// Consistency returns a stored value of --consistency in today's terms.
-func Consistency(stored string) string {
+// currentConsistency returns a stored value of --consistency in today's terms.
+func currentConsistency(stored string) string {
 	terms := strings.Split(stored, ",")
 	for i, term := range terms {
 		name, _, _ := strings.Cut(term, "=")

@@ -54,11 +54,11 @@ func respellField(key string, value any, system string) any {
 		}
 	case "consistency":
 		if terms, ok := value.(string); ok {
-			return Consistency(terms)
+			return currentConsistency(terms)
 		}
 	case "repeat":
 		if line, ok := value.(string); ok {
-			return ShellLine(line)
+			return currentShellLine(line)
 		}
 	case "suspects":
 		for _, element := range valueAt[[]any](value) {
@@ -81,7 +81,7 @@ func respellFaults(value any, system string) any {
 	case string:
 		parts := strings.Split(value, "+") // a combination
 		for i, part := range parts {
-			parts[i] = FaultNameOf(system, part)
+			parts[i] = currentFaultNameOf(system, part)
 		}
 		return strings.Join(parts, "+")
 	case []any:
@@ -120,5 +120,5 @@ func respellSettings(words []string, system string) []string {
 
 func respellOptions(options any) any {
 	text, _ := json.Marshal(options) // it was read from JSON
-	return json.RawMessage(Options(text))
+	return json.RawMessage(currentOptions(text))
 }

@@ -44,7 +44,7 @@ func TestAStoredRoundBecomesAScript(t *testing.T) {
 		Faults   []string
 		Schedule []nemesis.Planned
 	}
-	require.NoError(t, json.Unmarshal(Options([]byte(`{"faults":["combination=lagging+restarted:2"],"schedule":[
+	require.NoError(t, json.Unmarshal(currentOptions([]byte(`{"faults":["combination=lagging+restarted:2"],"schedule":[
 		{"fault":"combination","round":{"steps":[
 			{"kind":"partition","rank":1,"at_ns":100000000,"hold_ns":4000000000,"writes":500,
 			 "crashes":[{"point":"rename snap/#.tmp to snap/#","mode":"torn"},{"point":"write wal","mode":"fail","skip":2}]},

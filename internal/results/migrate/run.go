@@ -128,14 +128,14 @@ func decodeRunFile(path string, text []byte, into any, convert func(Run, *runFil
 }
 
 func (r Run) convertInfo(f *runFile) {
-	convertField(f, "command", func(words *[]string) { *words = Arguments(*words) })
-	convertField(f, "options", func(options *json.RawMessage) { *options = withLoads(Options(*options)) })
+	convertField(f, "command", func(words *[]string) { *words = currentArguments(*words) })
+	convertField(f, "options", func(options *json.RawMessage) { *options = withLoads(currentOptions(*options)) })
 	for _, key := range []string{"plan", "check", "scope", "added_scope", "window", "image_failures", "image_suspects"} {
 		r.renameFaultsIn(f, key)
 	}
 	convertField(f, "recipe", func(recipe *map[string]any) {
 		if name, named := (*recipe)["name"].(string); named {
-			(*recipe)["name"] = FaultName(name)
+			(*recipe)["name"] = currentFaultName(name)
 		}
 	})
 	var images []checker.Failure
@@ -166,7 +166,7 @@ func (r Run) convertInfo(f *runFile) {
 func withLoads(options json.RawMessage) json.RawMessage {
 	var f runFile
 	f.err = json.Unmarshal(options, &f.fields)
-	convertField(&f, "schedule", func(schedule *[]nemesis.Planned) { Loads(*schedule) })
+	convertField(&f, "schedule", func(schedule *[]nemesis.Planned) { addLoads(*schedule) })
 	if !f.changed || f.err != nil {
 		return options
 	}

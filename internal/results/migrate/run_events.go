@@ -79,8 +79,8 @@ func loadOf(p nemesis.Planned) string {
 	return string(cmp.Or(openingLoads[p.Fault], strategy.Steady))
 }
 
-// Loads adds the missing loads to a stored schedule, in place.
-func Loads(schedule []nemesis.Planned) {
+// addLoads adds the missing loads to a stored schedule, in place.
+func addLoads(schedule []nemesis.Planned) {
 	for i, p := range schedule {
 		schedule[i].Load = loadOf(p)
 	}

@@ -60,7 +60,7 @@ func (r Run) renameFaults(value any, named bool) any {
 		renamed := make(map[string]any, len(value))
 		for key, field := range value {
 			if terms, isText := field.(string); isText && key == "consistency" {
-				field = Consistency(terms)
+				field = currentConsistency(terms)
 			}
 			if field = r.renameFaults(field, faultFields[key]); named {
 				key = r.faultName(key)
@@ -74,8 +74,8 @@ func (r Run) renameFaults(value any, named bool) any {
 
 // faultName returns today's name of one of the run's faults.
 func (r Run) faultName(stored string) string {
-	if FaultName(stored) == stored {
+	if currentFaultName(stored) == stored {
 		return stored
 	}
-	return FaultName(stored, r.names().custom...)
+	return currentFaultName(stored, r.names().custom...)
 }

@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 )
 
-// Options returns the stored options of a run with today's keys, fault names and flags. Options that need no change, or
-// that are not a JSON object, are returned as they are.
+// currentOptions returns the stored options of a run with today's keys, fault names and flags. Options that need no
+// change, or that are not a JSON object, are returned as they are.
 //
 // A fault such as kill=leader stays, because the recorded schedule and events refer to it as "kill".
-func Options(stored json.RawMessage) json.RawMessage {
+func currentOptions(stored json.RawMessage) json.RawMessage {
 	decoder := json.NewDecoder(bytes.NewReader(stored))
 	decoder.UseNumber() // a seed does not fit into a float
 	var options map[string]any
@@ -19,14 +19,14 @@ func Options(stored json.RawMessage) json.RawMessage {
 	before, _ := json.Marshal(options) // what was decoded can be encoded
 	renameOption(options, "max_reign_ns", "max_leadership_ns")
 	system, _ := options["system"].(string)
-	fault := func(name string) string { return FaultNameOf(system, withoutConditions(name)) }
+	fault := func(name string) string { return currentFaultNameOf(system, withoutConditions(name)) }
 	for key, convert := range map[string]func(string) string{
-		"consistency": Consistency,
+		"consistency": currentConsistency,
 		"faults":      fault,
 		"may_block":   fault,
 		"node_flags":  func(word string) string { return nodeFlag(system, word) },
 		"recipe":      fault,
-		"repeat":      ShellLine,
+		"repeat":      currentShellLine,
 		"required":    fault,
 	} {
 		convertOption(options, key, convert)

@@ -51,7 +51,8 @@ func ReadEvents(dir string, period *record.Span) (Record, error) {
 	}
 	r := Record{Dir: dir, Info: info}
 	if period != nil {
-		recorded, _ := history.ReadOpsBetween(filepath.Join(dir, FileHistory), period.From, period.To) // a check reports damage
+		// A check reports damage.
+		recorded, _ := history.ReadOpsBetween(filepath.Join(dir, FileHistory), period.From, period.To)
 		r.Ops = recorded.Ops
 	}
 	r.readBesideHistory()

@@ -16,7 +16,7 @@ func TestSQLFindingsAreReadFromTheirText(t *testing.T) {
 	require.Equal(t, sqlspec.Findings{{Damage: true, Detail: "a page is torn"},
 		{Kind: sqlspec.Merge, Detail: "a row is missing"}}, sqlspec.DecodeFindings(ops[0].Findings))
 	e := history.Event{Error: text, SQL: "MERGE"}
-	Event(&e)
+	HistoryEvent(&e)
 	require.Equal(t, ops[0].Findings, e.Findings)
 	require.Empty(t, ops[1].Findings+ops[2].Findings)
 }

@@ -100,7 +100,7 @@ func TestThreadTimes(t *testing.T) {
 	if _, err := os.Stat("/proc/self/schedstat"); err != nil {
 		t.Skip("the kernel keeps no statistics of its scheduler")
 	}
-	require.Contains(t, threadTimes([]int{os.Getpid()}), os.Getpid())
+	require.Contains(t, threadTimes([]string{"/proc/self"}), os.Getpid())
 }
 
 func TestDataSizeOfManyFiles(t *testing.T) {

@@ -16,6 +16,6 @@ func Uptime() time.Duration { return 0 }
 // Measure measures nothing.
 func Measure([]int) (u Use, ok bool) { return u, false }
 
-func threadTimes([]int) map[int]threadTime { return nil }
+func threadTimes([]string) map[int]threadTime { return nil }
 
 func stored(info fs.FileInfo) int64 { return info.Size() }

@@ -79,11 +79,11 @@ func Measure(pids []int) (u Use, ok bool) {
 }
 
 // threadTimes returns the times of all threads of some processes, by ID.
-func threadTimes(pids []int) map[int]threadTime {
+func threadTimes(processes []string) map[int]threadTime {
 	times := map[int]threadTime{}
 	var buffer [128]byte
-	for _, pid := range pids {
-		dir := "/proc/" + strconv.Itoa(pid) + "/task/"
+	for _, process := range processes {
+		dir := process + "/task/"
 		names, _ := list(dir) // it may have exited
 		for _, name := range names {
 			var t threadTime

@@ -13,9 +13,9 @@ type Waits struct {
 // Lost returns how much the processes have lost since the previous call, which was elapsed ago. That is the longest
 // wait of a thread that had work for most of the time. A thread that mostly sleeps keeps up with its work however busy
 // the machine is, so a node that hangs loses nothing. The result can exceed elapsed, because the kernel counts a wait
-// when it ends.
-func (w *Waits) Lost(pids []int, elapsed time.Duration) time.Duration {
-	return w.advance(threadTimes(pids), elapsed)
+// when it ends. processes are directories in /proc.
+func (w *Waits) Lost(processes []string, elapsed time.Duration) time.Duration {
+	return w.advance(threadTimes(processes), elapsed)
 }
 
 func (w *Waits) advance(threads map[int]threadTime, elapsed time.Duration) (lost time.Duration) {

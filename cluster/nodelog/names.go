@@ -20,9 +20,15 @@ var (
 	datedSuffix = regexp.MustCompile(`\.log[._-]` + date + `[\d._T:-]*$`)
 )
 
+// logWords holds a part of every name that logName or datedName matches. Looking for those is much faster.
+var logWords = []string{"log", "LOG", "err", "out", "INFO"}
+
 const date = `20\d\d-?(0[1-9]|1[0-2])-?[0-3]\d`
 
 func isLogName(path string) bool {
+	if !slices.ContainsFunc(logWords, func(word string) bool { return strings.Contains(path, word) }) {
+		return false
+	}
 	if _, err := strconv.Atoi(filepath.Base(path)); err == nil { // a database may have thousands of these
 		return false
 	}

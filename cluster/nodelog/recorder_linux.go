@@ -24,6 +24,7 @@ const (
 type Recorder struct {
 	dir       string
 	stop      chan struct{}
+	opened    chan struct{} // has a value if there may be a file to read that Watch does not know of
 	processes func() []string
 	failed    sync.Once
 	starting  atomic.Bool // its server does not listen yet
@@ -39,7 +40,7 @@ type Recorder struct {
 // the log files below the roots, and the whole of those that were created after since. start is as in [Entry].
 func NewRecorder(kept string, start int, since time.Time, roots ...string) *Recorder {
 	r := &Recorder{dir: filepath.Join(kept, Dir), start: start, stop: make(chan struct{}),
-		processes: func() []string { return nil }}
+		opened: make(chan struct{}, 1), processes: func() []string { return nil }}
 	r.files = &follower{kept: kept, start: start, roots: roots, since: since, open: map[fileID]*source{},
 		announced: map[string]int64{}, waiting: map[fileID]int64{}}
 	r.files.discover(nil, allEntries)
@@ -63,20 +64,47 @@ func (r *Recorder) Watch(children *procwatch.Tree, processes func() []string) {
 	if r.children, r.processes = children, processes; children != nil {
 		r.note("")
 	}
-	go func() {
-		copies := time.Tick(copyEvery)
-		searches := time.Tick(discoverEvery)
-		for {
-			select {
-			case <-copies:
-				r.flush(0)
-			case <-searches:
-				r.flush(maxEntries)
-			case <-r.stop:
-				return
-			}
+	go r.follow()
+}
+
+// follow copies the log files and searches for new ones, until Close.
+func (r *Recorder) follow() {
+	for searches := nextMultiple(discoverEvery); ; {
+		var copies <-chan time.Time
+		if r.hasFiles() {
+			copies = nextMultiple(copyEvery)
 		}
-	}()
+		select {
+		case <-r.opened:
+		case <-copies:
+			r.flush(0)
+		case <-searches:
+			r.flush(maxEntries)
+			searches = nextMultiple(discoverEvery)
+		case <-r.stop:
+			return
+		}
+	}
+}
+
+// nextMultiple fires at the next multiple of an interval, so that the process wakes up once for all its nodes.
+func nextMultiple(interval time.Duration) <-chan time.Time {
+	return time.After(time.Until(time.Now().Truncate(interval).Add(interval)))
+}
+
+// hasFiles reports whether any log file is followed or expected.
+func (r *Recorder) hasFiles() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.files != nil && len(r.files.open)+len(r.files.announced) > 0
+}
+
+// wake makes follow notice a first file.
+func (r *Recorder) wake() {
+	select {
+	case r.opened <- struct{}{}:
+	default:
+	}
 }
 
 // Died records that a signal has killed a child process, if that signal means a crash. The signal 0 stands for an
@@ -125,6 +153,7 @@ func (r *Recorder) Opens(path string, size int64) {
 	defer r.mu.Unlock()
 	if r.files != nil {
 		r.files.announce(path, size)
+		r.wake()
 	}
 }
 
@@ -150,6 +179,7 @@ func (r *Recorder) record(event string, s syscall.Signal, following ...string) {
 func (r *Recorder) Flush(discover bool) {
 	if discover {
 		r.flush(allEntries)
+		r.wake()
 	} else {
 		r.flush(0)
 	}

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster"
+	"coup/internal/machine"
 )
 
 // A Process is a process that runs in a node. Zombies are omitted, because they hold no ports or files.
@@ -76,18 +77,8 @@ func processesWhere(proc string, are func(dir string) bool) (all []Process, err 
 // Below returns a process and all of its descendants. For a node's init process, these are all processes of the node,
 // because it adopts orphans.
 func Below(first int) (all []Process, err error) {
-	dirs, err := filepath.Glob("/proc/[0-9]*")
-	if err != nil {
-		return nil, err
-	}
-	children := map[string][]string{}
-	for _, dir := range dirs {
-		if fields, err := Stat(dir); err == nil {
-			children[fields[1]] = append(children[fields[1]], filepath.Base(dir))
-		}
-	}
-	for next := []string{strconv.Itoa(first)}; len(next) > 0; next = append(next[1:], children[next[0]]...) {
-		if all, err = appendProcess(all, filepath.Join("/proc", next[0])); err != nil {
+	for _, dir := range machine.Descendants(first) {
+		if all, err = appendProcess(all, dir); err != nil {
 			return nil, err
 		}
 	}

@@ -112,26 +112,6 @@ func Used(others ...int) (cpu time.Duration, memory uint64) {
 	return used(descendants("/", pids))
 }
 
-// descendants returns the directories of the given processes and of their descendants, each once.
-func descendants(root string, pids []string) (dirs []string) {
-	const parentField = 1
-	children := map[string][]string{}
-	for _, dir := range processes(root) {
-		if fields := statOf(dir); len(fields) > parentField {
-			children[fields[parentField]] = append(children[fields[parentField]], filepath.Base(dir))
-		}
-	}
-	seen := map[string]bool{}
-	for i := 0; i < len(pids); i++ {
-		if !seen[pids[i]] {
-			seen[pids[i]] = true
-			dirs = append(dirs, filepath.Join(root, "proc", pids[i]))
-			pids = append(pids, children[pids[i]]...)
-		}
-	}
-	return dirs
-}
-
 // statOf returns the status fields of the process with a directory, starting with its state.
 func statOf(dir string) []string {
 	stat := read(dir, "stat")

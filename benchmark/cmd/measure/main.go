@@ -24,6 +24,7 @@ import (
 
 func main() {
 	log.SetFlags(0)
+	serveIfBareNode()
 	var current, baseline contender
 	flag.StringVar(&current.program, "coup", "../bin/coup", "the coup `program` to measure")
 	flag.StringVar(&current.system, "system", "system.toml", "its system `file`")
@@ -49,6 +50,7 @@ func main() {
 		strings.Join(setNames, ", ")+" for those sets (default: all other bugs, and none)")
 	flag.BoolVar(&o.reveal, "reveal", false, "name the held-out and sealed bugs; not for those who tune the search")
 	required := flag.Float64("require", 0, "fail unless this `fraction` of the runs with a bug find it")
+	overhead := flag.Bool("overhead", false, "only compare the CPU usage of a cluster without faults with its bare nodes")
 	flag.Parse()
 	bugs, err := parseBugs(*names)
 	if err == nil && (min(*seeds, *first, o.jobs) < 1 || current.workers < 0 || flag.NArg() > 0) {
@@ -81,6 +83,14 @@ func main() {
 	}
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer cancel()
+	if *overhead {
+		text, err := overheadTable(ctx, contenders)
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Print(text)
+		return
+	}
 	err = measure(ctx, contenders, bugs, *first, *seeds, o)
 	fmt.Print(table(contenders, bugs, o), triggerTable(contenders, o))
 	if o.triage {

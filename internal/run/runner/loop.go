@@ -33,6 +33,7 @@ const (
 	virtualOvertime = 4                      // the factor by which overtime is extended in virtual time
 	repairBound     = 90 * time.Second
 	progressEvery   = 100 * time.Millisecond
+	calmProgress    = 500 * time.Millisecond // replaces progressEvery while the cluster is calm
 )
 
 // recorder stores the run's records. After an error it stores nothing more.
@@ -159,7 +160,7 @@ func newLoop(world World, o Options, s subject, faults []nemesis.Fault, r record
 	l.sizes.size = o.variedSizes(l.capabilities, l.traits)
 	l.probe = prober{Probe: health.New(o.Model(), l.traits.ExpectedErrors), injector: l.injector}
 	l.trackers = []tracker{&l.exits, &l.recent, &l.sizes, &l.writers, &l.injector.watch, &l.successes, &l.notifier,
-		&l.hang}
+		&l.hang, &l.poller}
 	return l
 }
 
@@ -235,12 +236,13 @@ func (l *loop) problem(format string, args ...any) {
 // step waits for the next event, at most until the given time. Meanwhile it polls the nodes.
 func (l *loop) step(until time.Duration) {
 	now := l.world.Now()
-	if now >= l.poller.due() {
-		l.poller.pending, l.poller.began = true, now
-		l.world.Observe(l.observed)
-	}
+	l.poll(now)
 	until = min(until, l.poller.due())
-	if now >= l.drawn+progressEvery {
+	redraw := progressEvery
+	if l.poller.calm {
+		redraw = calmProgress
+	}
+	if now >= l.drawn+redraw {
 		l.progress(now)
 	}
 	if l.stop.Err() != nil {
@@ -249,7 +251,7 @@ func (l *loop) step(until time.Duration) {
 	if l.discards() {
 		l.injector.discarded.Raise()
 	}
-	if l.kill.Err() != nil || !l.world.Wait(min(until, l.drawn+progressEvery)) {
+	if l.kill.Err() != nil || !l.world.Wait(min(until, l.drawn+redraw)) {
 		l.ended = true
 	}
 }

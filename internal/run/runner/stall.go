@@ -9,16 +9,21 @@ import (
 )
 
 const (
-	// wakeEvery is how often a standstill samples the clock. A gap of at least stallFrom between samples counts as a
+	// wakeEvery is how often a stallDetector samples the clock. A gap of at least stallFrom between samples counts as a
 	// stall.
 	wakeEvery = 10 * time.Millisecond
 	stallFrom = 50 * time.Millisecond
+	// Waking up costs more than anything else in an idle run. So once no sample has been late by lateFrom for alertFor,
+	// the next one follows after restingWake. It shows a stall if it is as late as one of the others would have to be.
+	restingWake = 85 * time.Millisecond
+	lateFrom    = 25 * time.Millisecond
+	alertFor    = 2 * time.Second
 	// jumpFrom is how far the wall clock must diverge from the monotonic clock between two samples to count as a jump.
 	jumpFrom = time.Second
 )
 
 // A stallDetector detects stalls: periods in which this process got no CPU time, and the nodes probably got none
-// either. It also detects jumps of the wall clock, which occur when a suspended machine wakes up. A nil standstill
+// either. It also detects jumps of the wall clock, which occur when a suspended machine wakes up. A nil stallDetector
 // detects nothing, which suits virtual time.
 type stallDetector struct {
 	begun time.Time // has a monotonic reading
@@ -27,6 +32,8 @@ type stallDetector struct {
 	mu     sync.Mutex
 	awake  time.Duration // monotonic time of the last sample, relative to begun
 	day    time.Duration // wall-clock time of the last sample, relative to begun
+	rest   time.Duration // the time until which it is not expected to take a sample
+	late   time.Duration // when a sample was last late
 	spans  []record.Span
 	total  time.Duration
 	jumps  []record.Jump
@@ -43,7 +50,7 @@ func (s *stallDetector) alsoWhile(cutOff func() bool) {
 func detectStalls(begun time.Time) *stallDetector {
 	s := &stallDetector{begun: begun, ended: make(chan struct{})}
 	go func() {
-		timer := time.NewTicker(wakeEvery)
+		timer := time.NewTimer(wakeEvery)
 		defer timer.Stop()
 		for {
 			select {
@@ -51,6 +58,7 @@ func detectStalls(begun time.Time) *stallDetector {
 				return
 			case <-timer.C:
 				s.takeSample()
+				timer.Reset(s.pause())
 			}
 		}
 	}()
@@ -71,15 +79,31 @@ func (s *stallDetector) takeSample() {
 	s.note(now.Sub(s.begun), now.Round(0).Sub(s.begun.Round(0)))
 }
 
+// pause returns the time until the next sample.
+func (s *stallDetector) pause() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.awake < s.late+alertFor {
+		return wakeEvery
+	}
+	s.rest = s.awake + restingWake - wakeEvery
+	return restingWake
+}
+
 // note records a sample: the time since begun on the monotonic clock (awake) and on the wall clock (day).
 func (s *stallDetector) note(awake, day time.Duration) {
-	if cutOff := s.cutOff != nil && s.cutOff(); cutOff || awake-s.awake >= stallFrom {
-		if last := len(s.spans) - 1; cutOff && last >= 0 && s.spans[last].To == s.awake {
+	from := min(awake, max(s.awake, s.rest))
+	cutOff := s.cutOff != nil && s.cutOff()
+	if cutOff || awake-from >= wakeEvery+lateFrom {
+		s.late = awake
+	}
+	if cutOff || awake-from >= stallFrom {
+		if last := len(s.spans) - 1; cutOff && last >= 0 && s.spans[last].To == from {
 			s.spans[last].To = awake
 		} else {
-			s.spans = append(s.spans, record.Span{From: s.awake, To: awake})
+			s.spans = append(s.spans, record.Span{From: from, To: awake})
 		}
-		s.total += awake - s.awake
+		s.total += awake - from
 	}
 	if jump := day - s.day - (awake - s.awake); jump.Abs() >= jumpFrom {
 		s.jumps = append(s.jumps, record.Jump{At: awake, By: jump})

@@ -72,3 +72,21 @@ func TestStallsAndClockJumpsAreDetected(t *testing.T) {
 	require.Equal(t, []record.Jump{{At: 5030 * time.Millisecond, By: time.Hour}}, jumps)
 	require.Equal(t, 5*time.Second, s.total)
 }
+
+// Catches a rest that counts as a stall, a stall that a rest hides, and rests that go on while the machine is slow.
+func TestAStallDetectorRestsOnlyWhileItWakesUpInTime(t *testing.T) {
+	var s stallDetector
+	wake := func(late time.Duration) time.Duration {
+		pause := s.pause()
+		s.note(s.awake+pause+late, s.awake+pause+late)
+		return pause
+	}
+	for s.awake < alertFor {
+		require.Equal(t, wakeEvery, wake(0))
+	}
+	require.Equal(t, restingWake, wake(0))
+	require.Equal(t, restingWake, wake(stallFrom-wakeEvery))
+	require.Equal(t, stallFrom, s.total)
+	require.Equal(t, wakeEvery, wake(0))
+	require.Equal(t, stallFrom, s.total)
+}

@@ -14,6 +14,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/footprint"
 	"coup/internal/format"
+	"coup/internal/machine"
 )
 
 const (
@@ -45,23 +46,21 @@ func (s *starvationWatch) run(ctx context.Context, c cluster.Cluster, now func()
 			return
 		case <-time.After(starvationEvery):
 		}
-		pids := processesOf(ctx, local, slices.Concat(names(c), cluster.TraitsOf(c).Services))
+		processes := processesOf(ctx, local, slices.Concat(names(c), cluster.TraitsOf(c).Services))
 		previous := sampled
 		sampled = now()
-		s.add(sampled, waits.Lost(pids, sampled-previous))
+		s.add(sampled, waits.Lost(processes, sampled-previous))
 	}
 }
 
-// processesOf returns the processes of some nodes.
-func processesOf(ctx context.Context, c footprint.Cluster, nodes []string) (pids []int) {
-	table := footprint.ReadTable()
+// processesOf returns the directories in /proc of the processes of some nodes.
+func processesOf(ctx context.Context, c footprint.Cluster, nodes []string) []string {
+	var roots []int
 	for _, id := range nodes {
 		node, _ := c.Footprint(ctx, id, false) // it may have just been removed
-		for _, root := range append(node.Others, node.PID) {
-			pids = append(pids, table.Below(root, nil)...)
-		}
+		roots = append(append(roots, node.PID), node.Others...)
 	}
-	return pids
+	return machine.Descendants(roots...)
 }
 
 // add records a loss that ended at a time.

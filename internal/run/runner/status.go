@@ -6,14 +6,41 @@ import (
 	"time"
 
 	"coup/checker/record"
+	"coup/history"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
+	"coup/workload"
+)
+
+const (
+	// A cluster is calm once the workload has run for calmAfter without a fault, a failed request or a change of status.
+	// It is then polled every calmPoll, because the polls would otherwise cost more than its nodes do.
+	calmAfter = 3 * time.Second
+	calmPoll  = time.Second
 )
 
 // A poller paces the rounds of status requests, of which at most one is pending.
 type poller struct {
+	nopTracker
 	every, began time.Duration
 	pending      bool
+	disturbed    time.Duration // when the cluster was last seen not to be calm
+	calm         bool
+}
+
+// completed implements tracker. A comparison that fails is a normal result.
+func (p *poller) completed(_ workload.Op, done *history.Op) {
+	if done.Outcome == history.Info || done.Outcome == history.Fail && done.Error != history.ErrorMismatch {
+		p.disturbed = max(p.disturbed, done.Return)
+	}
+}
+
+// interval returns the time between two rounds.
+func (p poller) interval() time.Duration {
+	if p.calm {
+		return calmPoll
+	}
+	return p.every
 }
 
 // due returns when the next round begins.
@@ -21,7 +48,24 @@ func (p poller) due() time.Duration {
 	if p.pending {
 		return record.Never
 	}
-	return p.began + p.every
+	return p.began + p.interval()
+}
+
+// mayBeCalm reports whether the nodes are real, and nothing but coup adds, removes or restarts them.
+func (l *loop) mayBeCalm() bool {
+	return (l.options.Environment == "netns" || l.options.Environment == "docker") && !l.traits.Preexisting()
+}
+
+// poll begins a round if one is due.
+func (l *loop) poll(now time.Duration) {
+	if !l.mayBeCalm() || !l.injector.running || !l.injector.idle() {
+		l.poller.disturbed = now
+	}
+	l.poller.calm = now >= l.poller.disturbed+calmAfter
+	if now >= l.poller.due() {
+		l.poller.pending, l.poller.began = true, now
+		l.world.Observe(l.observed)
+	}
 }
 
 // observed handles a round of status responses from the nodes.
@@ -35,6 +79,10 @@ func (l *loop) observed(round Round) {
 		}
 	}
 	news, leaders := l.monitor.saw(round.Nodes)
+	agreed := l.lacks(disagreement).none()
+	if len(news) > 0 || len(round.Deaths) > 0 || !agreed {
+		l.poller.disturbed = l.world.Now()
+	}
 	for _, o := range news {
 		if err := l.recorder.Observation(o); err != nil {
 			l.problem("An observation could not be recorded: %v.", err)
@@ -58,7 +106,7 @@ func (l *loop) observed(round Round) {
 		l.problem("coup has lost control of the nodes: %v.", round.Failure)
 	}
 	l.injector.schedule.Polled(schedule.Status{Nodes: l.nodes, Responses: l.writers.required(round.Nodes),
-		Changes: news, Agreed: l.lacks(disagreement).none(), SelfExits: l.exits.selfExits})
+		Changes: news, Agreed: agreed, SelfExits: l.exits.selfExits})
 	for _, o := range round.Nodes {
 		if o.Error == "" && (o.Role != "" || o.Term > 0) { // a connection alone may have reached only Docker's proxy
 			l.responded(o.Node, o.Asked)

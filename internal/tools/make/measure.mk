@@ -11,7 +11,8 @@ ifneq ($(BASELINE),)
 	rm -rf bin/baseline && mkdir bin/baseline && git archive $(BASELINE) | tar -x -C bin/baseline
 	cd bin/baseline && go build -o ../coup-baseline ./cmd/coup && cd .. && rm -rf baseline
 endif
-	cd benchmark && go build -o bin/ ./cmd/... && bin/measure $(if $(BASELINE),-baseline ../bin/coup-baseline) -duration $(DURATION) $(MEASURE)
+	cd benchmark && go build -o bin/ ./cmd/... && bin/measure $(if $(BASELINE),-baseline ../bin/coup-baseline) -overhead
+	cd benchmark && bin/measure $(if $(BASELINE),-baseline ../bin/coup-baseline) -duration $(DURATION) $(MEASURE)
 
 # Takes about two hours, and resumes if interrupted.
 benchmark-triage: build ## replay and minimize the failures that the default run finds in benchmark/, with two seeds per bug

@@ -56,6 +56,8 @@ type (
 		nodes.ExitLog
 		footprint.Cluster
 		KeepsLogsRemotely()
+		ProcessRoots() []int
+		CheckApart() error
 		Caveats() (warnings, gaps []string)
 		cluster.Commander
 		cluster.Running
@@ -153,7 +155,7 @@ func (a *attached) start(ctx context.Context, agent image) (err error) {
 				server: &atomic.Pointer[string]{}, optionalLogs: t.OptionalLogs}, strings.TrimPrefix(p.Name, "/")})
 		}
 		for _, p := range n.parts {
-			p.volumes = a.volumesOf(p.name)
+			p.volumes, p.onStart = a.volumesOf(p.name), func(pid int) { a.noteProcess(p.name, pid) }
 		}
 		a.addresses.remember(f.parts[0])
 		n.reached.Store(&cluster.Node{})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -81,7 +82,7 @@ type trial struct {
 func (e Environment) try(ctx context.Context, program string) (found []cluster.Capability) {
 	t := &trial{containers: containers{Cluster: nodes.New[*node]("docker",
 		cluster.Options{Nodes: 1, Software: trialSoftware{}})}}
-	t.environment = e
+	t.environment, t.supervisors = e, new(sync.Map)
 	t.environment.Agent = program
 	t.ended, t.end = context.WithCancel(context.WithoutCancel(ctx))
 	defer t.end()

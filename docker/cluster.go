@@ -37,8 +37,7 @@ type containers struct {
 	subnet  netip.Prefix
 	layout  dataLayout // of the nodes, but not of the services; see findData
 
-	spare       atomic.Pointer[spare] // nil unless nodes are going to be added
-	supervisors sync.Map              // has a PID for each container on this machine; see supervisorOf
+	spare atomic.Pointer[spare] // nil unless nodes are going to be added
 
 	mu     sync.Mutex
 	images map[string]string // node images by program path
@@ -166,7 +165,7 @@ func (c *containers) prepareNode(ctx context.Context, name string) (n *node, err
 		port: t.ServingPort(), onExit: c.Died, optionalLogs: t.OptionalLogs,
 		parentRestartTime: t.ParentRestartTime(), server: &atomic.Pointer[string]{}, runDir: c.Options.Dir},
 		cluster: c}
-	n.volumes = c.volumesOf(n)
+	n.volumes, n.onStart = c.volumesOf(n), func(pid int) { c.noteProcess(name, pid) }
 	h, err := c.startNetworkHelper(ctx, name, "net", addressOf(c.subnet, number))
 	n.helper.Store(h)
 	return n, err
@@ -259,7 +258,6 @@ func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 	if err := n.start(ctx, n.cluster.ended, n.cluster.Died); err != nil {
 		return err
 	}
-	n.cluster.noteProcess(n.node, n.life.pid)
 	n.cluster.replaceSpare(n.node)
 	if l.ActionLog {
 		go n.actionCopy(ctx).follow(n.cluster.ended, n.life.ended)

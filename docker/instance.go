@@ -35,9 +35,11 @@ type instance struct {
 	parentRestartTime time.Duration
 	// onExit is called when a server process exits while the container keeps running.
 	onExit func(cluster.Death)
-	stop   cluster.Stop // how to stop it gracefully
-	life   *execution   // nil before the first start
-	time   *clockHelper // the latest clock helper; nil if none was needed
+	// onStart, if not nil, gets the execution's pid at each start.
+	onStart func(pid int)
+	stop    cluster.Stop // how to stop it gracefully
+	life    *execution   // nil before the first start
+	time    *clockHelper // the latest clock helper; nil if none was needed
 	// volumes is nil unless the container uses the disk server.
 	volumes  *volumes
 	log      *logFollower // nil before the first start
@@ -87,6 +89,9 @@ func (b *instance) follow(ctx context.Context, begun time.Time, died func(cluste
 	l.begun = begun
 	if found, err := inspect(ctx, b.engine, id); err == nil {
 		l.pid = localPID(found)
+	}
+	if b.onStart != nil {
+		b.onStart(l.pid)
 	}
 	b.followLog(ctx)
 	l.logs = b.recordLogs(ctx, l, begun)

@@ -17,15 +17,15 @@ func localPID(c container.InspectResponse) int {
 }
 
 // noteProcess records the first process of a container, if that runs on this machine.
-func (c *containers) noteProcess(name string, pid int) {
+func (r *run) noteProcess(name string, pid int) {
 	if pid != 0 {
-		c.supervisors.Store(name, supervisorOf(pid))
+		r.supervisors.Store(name, supervisorOf(pid))
 	}
 }
 
 // ProcessRoots returns the processes on this machine whose descendants are the cluster's containers.
-func (c *containers) ProcessRoots() (pids []int) {
-	for _, pid := range c.supervisors.Range {
+func (r *run) ProcessRoots() (pids []int) {
+	for _, pid := range r.supervisors.Range {
 		pids = append(pids, pid.(int))
 	}
 	return pids
@@ -33,8 +33,8 @@ func (c *containers) ProcessRoots() (pids []int) {
 
 // CheckApart returns why no additional cluster may run beside this one, or nil. Containers share neither files nor
 // ports, but this machine's idle CPUs say nothing about those of a remote daemon.
-func (c *containers) CheckApart() error {
-	if len(c.ProcessRoots()) == 0 {
+func (r *run) CheckApart() error {
+	if len(r.ProcessRoots()) == 0 {
 		return errRemoteDaemon
 	}
 	return nil

@@ -3,6 +3,7 @@ package docker
 import (
 	"context"
 	"maps"
+	"sync"
 	"time"
 
 	"github.com/moby/moby/api/types/container"
@@ -21,13 +22,14 @@ type run struct {
 	labels       map[string]string
 	agentImage   string
 	disks        *diskServer     // nil unless the nodes run on coup's file system
+	supervisors  *sync.Map       // has a PID for each container on this machine; see supervisorOf
 	ended        context.Context // canceled when Close begins
 	end          context.CancelFunc
 }
 
 // begin connects to the Docker daemon for the named run.
 func (e Environment) begin(ctx context.Context, name string) (r run, err error) {
-	r.environment = e
+	r.environment, r.supervisors = e, new(sync.Map)
 	if r.client, err = dial(ctx); err != nil {
 		return r, err
 	}

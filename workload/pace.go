@@ -74,12 +74,9 @@ func (p *pace) turn(now time.Duration, generate func(process int) Op) Next {
 	if !free {
 		return Next{Kind: Wait, At: p.options.Until}
 	}
-	interval := time.Duration(float64(time.Second) / p.options.Rate)
-	slack := timerSlack
+	interval, slack := p.interval(), timerSlack
 	if p.burst {
-		interval, slack = interval/burstFactor, burstSlack
-	} else if p.lull {
-		interval *= lullFactor
+		slack = burstSlack
 	}
 	// Catch up after a late call, but not after a long stall, which would cause a burst.
 	p.next = max(p.next, now-max(interval, slack)) + time.Duration(p.random.Int64N(int64(2*interval)))
@@ -91,6 +88,21 @@ func (p *pace) turn(now time.Duration, generate func(process int) Op) Next {
 	}
 	op.Process, op.Node = process, cmp.Or(p.focus, p.slots.node[p.slots.slot(process)]) // generate may have moved it
 	return Next{Kind: Invoke, Op: op}
+}
+
+// interval returns the mean time between two operations.
+func (p *pace) interval() time.Duration {
+	usual := time.Duration(float64(time.Second) / p.options.Rate)
+	full := time.Duration(float64(time.Second) / max(p.options.Rate, p.options.FullRate))
+	switch {
+	case p.burst:
+		return full / burstFactor
+	case p.lull:
+		return max(usual, full*lullFactor)
+	case p.focus != "":
+		return full
+	}
+	return usual
 }
 
 // Ask implements Generator.

@@ -97,3 +97,15 @@ func TestABurstGoesOnWhileANodeDoesNotRespond(t *testing.T) {
 	require.InEpsilon(t, 10*100*burstFactor, answered, 0.1)
 	require.Positive(t, waiting)
 }
+
+func TestALightLoadHasItsFullRateWhileAFaultAsksForLoad(t *testing.T) {
+	rate := func(change func(*pace)) float64 {
+		p := newPace(Options{Nodes: []string{"n1"}, Concurrency: 1, Rate: 40, FullRate: 200}, "test")
+		change(&p)
+		return float64(time.Second) / float64(p.interval())
+	}
+	require.InDelta(t, 40, rate(func(*pace) {}), 0.01)
+	require.InDelta(t, 40, rate(func(p *pace) { p.lull = true }), 0.01)
+	require.InDelta(t, 200, rate(func(p *pace) { p.focus = "n1" }), 0.01)
+	require.InDelta(t, 200*burstFactor, rate(func(p *pace) { p.burst = true }), 0.01)
+}

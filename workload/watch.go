@@ -26,7 +26,7 @@ var watchWorkload = Definition{
 func (p *pace) addWatchers(rate float64) pace {
 	o := p.options
 	o.Concurrency = (o.Concurrency + 1) / 2
-	o.Rate = rate * float64(o.Concurrency)
+	o.Rate, o.FullRate = rate*float64(o.Concurrency), 0
 	watchers := newPace(o, "watch")
 	watchers.slots.first = len(p.slots.process)
 	for i := range watchers.slots.process {

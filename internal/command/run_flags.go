@@ -43,6 +43,7 @@ type runFlags struct {
 	// searches is set for `coup run`, which adapts its length, its clusters and its faults to the system and to earlier
 	// runs. The other commands that share these flags do exactly what their settings say.
 	searches bool
+	verifies bool // it is `coup verify`
 	grows    bool // the run adds clusters if the machine has room for them
 }
 

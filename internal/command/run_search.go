@@ -62,10 +62,11 @@ func (f *runFlags) isDefaultRun(e testbed.Environment) bool {
 		f.Options.Adaptive && f.chosen.Selection.Adaptive()
 }
 
-// mayGrow reports whether the run adds clusters by itself. A run of a batch or a sweep does not, because its parent
-// decides how busy the machine is.
+// mayGrow reports whether the run adds clusters by itself. A run of a sweep does not, because its parent decides how
+// busy the machine is. A batch runs one cell at a time.
 func (f *runFlags) mayGrow(cmd *cobra.Command, e testbed.Environment) bool {
-	return f.isDefaultRun(e) && !cmd.Flags().Changed("workers") && os.Getenv(process.ChildVariable) == "" &&
+	alone := os.Getenv(process.ChildVariable) == "" || os.Getenv(runner.BatchResultsVariable) != ""
+	return (f.isDefaultRun(e) || f.verifies) && !cmd.Flags().Changed("workers") && alone &&
 		f.MayGrow(e) && !f.HasOneClusterAtATime(cmd.Context())
 }
 
@@ -79,7 +80,7 @@ func (f *runFlags) playSearch(stopCtx, killCtx context.Context, cmd *cobra.Comma
 		t.BeforeControl(control, func() { t.Search(r, f.Options, stopCtx.Err() != nil) })
 	}
 	result, err := f.Search(stopCtx, killCtx, e, search.Search{Grows: f.grows, Room: f.app.room, Announce: announce,
-		Lighter: !cmd.Flags().Changed("nodes") && !cmd.Flags().Changed("rate")}, t)
+		Smaller: !cmd.Flags().Changed("nodes")}, t)
 	if err != nil {
 		return err
 	}

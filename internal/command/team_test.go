@@ -22,7 +22,7 @@ import (
 // abundance.
 func mainWithIdleCPUs() {
 	a := testApp()
-	a.room = func(time.Duration, float64) search.Room { return search.Room{CPUs: 64, Idle: 64, Memory: 1300 << 20} }
+	a.room = func(time.Duration, float64) search.Room { return search.Room{CPUs: 64, Idle: 64, Memory: 420 << 20} }
 	os.Exit(guardExitCode(func() int { return a.execute(os.Args[1:]) }))
 }
 

@@ -20,7 +20,7 @@ func (a *app) newVerify() *cobra.Command {
 	// If the system or the chosen environment cannot change members, the run reports the fault as untested.
 	reconfig, _ := nemesis.Find(nemesis.ConcurrentReconfig)
 	f.IfPossible = []nemesis.Fault{reconfig}
-	f.Options.Name = "verify"
+	f.Options.Name, f.verifies = "verify", true
 	f.noBackground = true // they would excuse an outage during the required faults
 	cmd := &cobra.Command{
 		Use:   "verify",

@@ -10,9 +10,8 @@ import (
 
 // A Usage is what a cluster takes from the machine, including coup's own process and the clients.
 type Usage struct {
-	CPUs   float64       // busy on average while it serves without faults
-	Start  time.Duration // the CPU time that it took to start
-	Memory uint64        // bytes
+	CPUs   float64 // busy on average under faults
+	Memory uint64  // bytes
 }
 
 // A Room is what the machine has had to spare lately.
@@ -24,16 +23,19 @@ type Room struct {
 }
 
 const (
-	// maxAdditional bounds the additional clusters. The opening has about twenty moves, so more would gain little.
-	maxAdditional = 7
-	// An additional cluster has lighterNodes nodes and lighterRate of the rate, unless the user or the system has chosen
-	// either. Most of an episode is spent waiting for timeouts, so more clusters gain more than more operations do.
+	// maxAdditional bounds the additional clusters that run at once.
+	maxAdditional = 15
+	// maxProjects replaces it for a Compose project, whose networks come from the daemon's pool of about thirty.
+	maxProjects = 3
+	// An additional cluster has lighterNodes nodes, and lighterRate of the rate except in a burst, unless the user or the
+	// system has chosen those. Most of an episode is spent waiting for timeouts, so more clusters gain more than more
+	// operations do.
 	lighterNodes = 3
-	lighterRate  = 0.5
+	lighterRate  = 0.25
 	// harnessNodes is what coup and its clients cost, in nodes.
 	harnessNodes = 2
 	// idleCost is the share of a cluster's CPU time that does not depend on the rate, as for heartbeats.
-	idleCost = 0.4
+	idleCost = 0.3
 	// servingShare is what the workload costs under faults, as a share of its cost without them. Outages save more than
 	// bursts add.
 	servingShare = 0.75
@@ -41,14 +43,20 @@ const (
 	// creates the network and the data.
 	restartsEvery = 12 * time.Second
 	// leastCPUs is the least that a cluster is taken to cost. Faults and checks need CPU time however light the system is.
-	leastCPUs = 0.2
-	// memoryGrowth is how many times its memory after the warm-up a cluster may need later.
-	memoryGrowth = 2
+	leastCPUs = 0.1
+	// reservedShare of the CPUs stays free for bursts, restarts and checks.
+	reservedShare = 0.1
+	// A cluster may later need memoryGrowth times its memory, and checkMemory for the check of its history.
+	memoryGrowth = 1.5
+	checkMemory  = 80 << 20
+	// All clusters together may use memoryPerCPU for each CPU, and leastBudget on any machine that has it.
+	memoryPerCPU = 1 << 30
+	leastBudget  = 2 << 30
 
-	// What a small server needs, and coup's own process beside it.
-	nodeCPUs   = 0.19
+	// What a small server needs at the default rate, and coup's own process beside it.
+	nodeCPUs   = 0.13
 	nodeMemory = 20 << 20
-	coupMemory = 200 << 20
+	coupMemory = 100 << 20
 
 	// The machine is overloaded once a cluster is stalled for stalledShare of the time. Busy CPUs alone do no harm.
 	stalledShare = 0.2
@@ -60,31 +68,40 @@ type size struct {
 	rate  float64 // operations per second
 }
 
-// scaled estimates the usage of a cluster of another size than the measured one.
-func (u Usage) scaled(measured, to size) Usage {
-	nodes := float64(to.nodes+harnessNodes) / float64(measured.nodes+harnessNodes)
-	load := idleCost + (1-idleCost)*to.rate/measured.rate
-	return Usage{u.CPUs * nodes * load, time.Duration(float64(u.Start) * nodes), uint64(float64(u.Memory) * nodes)}
+// A Measurement describes the first cluster of a search that grows, at the end of its warm-up.
+type Measurement struct {
+	CPUs     float64       // busy on average while it serves without faults
+	StartCPU time.Duration // the CPU time that it took to start
+	Memory   uint64        // bytes
+	Started  time.Duration // how long the environment took to start its nodes
+	Alone    string        // why no other cluster may run beside it, as a clause; empty if one may
 }
 
-// underFaults estimates how many CPUs the cluster keeps busy once faults restart its nodes.
-func (u Usage) underFaults() float64 {
-	return max(leastCPUs, servingShare*u.CPUs+u.Start.Seconds()/restartsEvery.Seconds())
+// estimate returns the expected usage under faults of a cluster, which may have another size than the measured one.
+func (m Measurement) estimate(measured, of size) Usage {
+	nodes := float64(of.nodes+harnessNodes) / float64(measured.nodes+harnessNodes)
+	load := idleCost + (1-idleCost)*of.rate/measured.rate
+	cpus := servingShare*m.CPUs*load + m.StartCPU.Seconds()/restartsEvery.Seconds()
+	return Usage{cpus * nodes, uint64(float64(m.Memory) * nodes)}
 }
 
-// carries returns how many more clusters with a usage fit beside the running ones, which are expected to keep busy CPUs
-// busy. That expectation counts even if more are idle now, because a cluster costs little while a fault has stopped it.
-// The number is rounded, and no CPU time is reserved for bursts: additional clusters yield to the first one and to
-// other programs, and processes waste less time on waiting once the CPUs are busy.
-func (r Room) carries(each Usage, busy float64) int {
+// carries returns how many more clusters with a usage fit beside the running ones. The CPU time that those are expected
+// to need counts even if more is idle now, because a cluster costs little while a fault has stopped it.
+func (r Room) carries(each Usage, running ...Usage) int {
 	if r.Stalled >= stalledFrom {
 		return 0
 	}
-	n := each.fitsCPUs(min(r.Idle, r.CPUs-busy))
-	if r.Memory > 0 {
-		n = min(n, each.fitsMemory(r.Memory)-1) // the running clusters grow too
+	cpus, budget, free := r.CPUs, max(leastBudget, r.CPUs*memoryPerCPU), float64(r.Memory)
+	for _, u := range running {
+		cpus -= u.CPUs
+		budget -= u.peakMemory()
+		free -= u.peakMemory() - float64(u.Memory)
 	}
-	return max(n, 0)
+	if r.Memory > 0 {
+		budget = min(budget, free)
+	}
+	cpus = min(cpus, r.Idle) - reservedShare*r.CPUs
+	return max(0, min(each.fitsCPUs(cpus), each.fitsMemory(budget)))
 }
 
 // overloaded reports whether the clusters slow each other down.
@@ -98,7 +115,7 @@ func (r Room) CPUsOfWorker(workers int) int { return max(2, int(math.Ceil(r.CPUs
 
 // Warnings returns a sentence for each resource that is unlikely to suffice for clusters of a small server.
 func (r Room) Warnings(workers, nodes int) (warnings []string) {
-	each := Usage{CPUs: nodeCPUs * float64(nodes+harnessNodes), Memory: coupMemory/memoryGrowth + uint64(nodes)*nodeMemory}
+	each := Usage{CPUs: nodeCPUs * float64(nodes+harnessNodes), Memory: coupMemory + uint64(nodes)*nodeMemory}
 	lacks := func(resource string, most int) {
 		if most = max(most, 1); workers > most {
 			warnings = append(warnings, fmt.Sprintf("this machine has %s, enough for about %s of %s. More of them slow "+
@@ -110,14 +127,15 @@ func (r Room) Warnings(workers, nodes int) (warnings []string) {
 		lacks(format.Of(int(math.Ceil(r.CPUs)), "CPU"), each.fitsCPUs(r.CPUs))
 	}
 	if r.Memory > 0 {
-		lacks(fmt.Sprintf("%s MiB of free memory", format.Count(int(r.Memory>>20))), each.fitsMemory(r.Memory))
+		lacks(fmt.Sprintf("%s MiB of free memory", format.Count(int(r.Memory>>20))), each.fitsMemory(float64(r.Memory)))
 	}
 	return warnings
 }
 
 // fitsCPUs and fitsMemory return how many clusters with the usage a resource suffices for.
-func (u Usage) fitsCPUs(cpus float64) int { return int(math.Round(cpus / u.underFaults())) }
+func (u Usage) fitsCPUs(cpus float64) int { return int(cpus / max(leastCPUs, u.CPUs)) }
 
-func (u Usage) fitsMemory(free uint64) int {
-	return int(free / (memoryGrowth * max(u.Memory, coupMemory)))
-}
+func (u Usage) fitsMemory(bytes float64) int { return int(bytes / u.peakMemory()) }
+
+// peakMemory returns the most bytes that the cluster is expected to need.
+func (u Usage) peakMemory() float64 { return memoryGrowth*float64(u.Memory) + checkMemory }

@@ -64,7 +64,12 @@ func (g *searching) cluster(a *attempt) (Cluster, error) {
 	}
 	setup.Observer = relay{watch, g, a}
 	setup.Aside = setup.Aside || a.Role != clusters.Planned
-	left := watchLeftovers(&setup, g.tracedIn(a))
+	var left func() []outside.Write
+	if a.member.InTurn {
+		left = a.member.askForLeftovers(g.tracedIn(a))
+	} else {
+		left = watchLeftovers(&setup, g.tracedIn(a))
+	}
 	conclusion, err := g.play(ctx, a, setup)
 	c := Cluster{Conclusion: conclusion, Facts: a.Facts, Seed: setup.Options.Seed, Avoiding: a.avoiding}
 	c.Lasted = lengthOf(c.Dir)
@@ -100,7 +105,7 @@ func (g *searching) tracedIn(a *attempt) (files []outside.Write) {
 }
 
 // watchLeftovers returns a function that lists, after the run, the files outside {data} that its nodes have left or
-// recovered from. It sees nothing of a run in another process; see [Member.outside].
+// recovered from. It sees nothing of a run in another process; see [Member.InTurn].
 func watchLeftovers(s *runner.Setup, traced []outside.Write) func() []outside.Write {
 	var started []outside.Observer
 	start := s.Start
@@ -142,6 +147,9 @@ type relay struct {
 // Measured implements measurer.
 func (r relay) Measured(m Measurement) { r.search.locked(func() { r.search.measured(m) }) }
 
+// Used implements measurer.
+func (r relay) Used(u Usage) { r.search.locked(func() { r.attempt.usage = u }) }
+
 // Proven implements proofObserver.
 func (r relay) Proven(report checker.Report) {
 	r.search.locked(func() { r.search.stopOthersIfDecided(r.attempt, report) })
@@ -150,7 +158,7 @@ func (r relay) Proven(report checker.Report) {
 // Step implements runner.Observer.
 func (r relay) Step(s runner.Step) {
 	r.watchdog.Step(s)
-	if s.Name == runner.StepHeal && r.attempt.Role == clusters.Planned {
+	if s.Name == runner.StepHeal && r.attempt.Role == clusters.Planned && !r.search.KeepGoing {
 		r.search.locked(r.search.dismissAll)
 	}
 }

@@ -20,6 +20,7 @@ type event struct {
 	Progress *runner.Progress   `json:",omitempty"`
 	Failure  *checker.Failure   `json:",omitempty"`
 	Measured *Measurement       `json:",omitempty"`
+	Used     *Usage             `json:",omitempty"`
 	Proven   *checker.Report    `json:",omitempty"` // see runner.Setup.Proven
 	Note     string             `json:",omitempty"`
 	At       time.Duration      `json:",omitempty"` // of the note
@@ -72,6 +73,8 @@ func (s sender) Fault(e nemesis.Event)              { s.send(event{Fault: &e}) }
 func (s sender) Leader(l runner.Leadership)         { s.send(event{Leader: &l}) }
 func (s sender) Progress(p runner.Progress)         { s.send(event{Progress: &p}) }
 func (s sender) Failure(f checker.Failure)          { s.send(event{Failure: &f}) }
+func (s sender) Measured(m Measurement)             { s.send(event{Measured: &m}) }
+func (s sender) Used(u Usage)                       { s.send(event{Used: &u}) }
 func (s sender) Note(at time.Duration, text string) { s.send(event{Note: text, At: at}) }
 
 // A receiver is a Writer that passes the events of a sender to an Observer.
@@ -114,6 +117,10 @@ func (r *receiver) pass(e event) {
 	case e.Measured != nil:
 		if m, wanted := r.to.(measurer); wanted {
 			m.Measured(*e.Measured)
+		}
+	case e.Used != nil:
+		if m, wanted := r.to.(measurer); wanted {
+			m.Used(*e.Used)
 		}
 	case e.Proven != nil:
 		if p, wanted := r.to.(proofObserver); wanted {

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -20,6 +21,8 @@ const (
 	shortestAdditional = 15 * time.Second
 	// longestAdditional is the longest. The histories of a long run would multiply the memory that the checks need.
 	longestAdditional = 5 * time.Minute
+	// growingTime is how long new additional clusters succeed those that end. Each of them leaves a run directory.
+	growingTime = 30 * time.Minute
 	// maxSeed keeps the seeds of additional clusters easy to type.
 	maxSeed = 1_000_000_000
 )
@@ -35,19 +38,29 @@ func shortest(s runner.Setup) time.Duration {
 
 // A growth holds what decides the number of additional clusters.
 type growth struct {
-	usage   Usage     // of the first cluster
+	first   Measurement
 	until   time.Time // when their workload ends; zero unless more of them may start
 	changed time.Time // when their number last did
 }
 
-// measured starts the first additional clusters.
+// measured starts the first additional clusters. It ignores the successors of the first cluster.
 func (g *searching) measured(m Measurement) {
+	if g.growth.first != (Measurement{}) {
+		return
+	}
+	g.growth.first = m
 	o, room := g.Setup.Options, g.room(measuredTime)
-	room.Idle += max(0, m.CPUs-m.underFaults()) // the first cluster needs less from now on
+	planned, _ := g.sizes()
+	first := m.estimate(planned, planned)
+	room.Idle += max(0, m.CPUs-first.CPUs) // the first cluster needs less from now on
 	if m.Alone == "" {
-		g.growth = growth{m.Usage, g.Now().Add(min(o.Duration, max(o.EssentialsFrom, longestAdditional))), g.result.started}
+		begun := g.Now()
+		if len(g.attempts) > 1 { // the time of a search that keeps going does not begin again
+			begun = g.result.started
+		}
+		g.growth = growth{m, begun.Add(min(o.Duration, max(o.EssentialsFrom, growingTime))), g.result.started}
 		g.grow(room)
-	} else if room.carries(m.Usage, m.underFaults()) > 0 {
+	} else if room.carries(first, first) > 0 {
 		g.note("one cluster runs alone, because " + m.Alone)
 	}
 }
@@ -70,7 +83,7 @@ func (g *searching) room(period time.Duration) Room {
 	return g.Room(period, stalled)
 }
 
-// adjust adds clusters if room has become free, and dismisses one if the machine is overloaded. It dismisses all once
+// adjust adds clusters if room has become free, and dismisses half if the machine is overloaded. It dismisses all once
 // the system writes outside {data}, so that the first takes over their moves while it has time for them.
 func (g *searching) adjust() {
 	room, working := g.room(settleTime), g.working()
@@ -80,41 +93,94 @@ func (g *searching) adjust() {
 		g.dismissAll()
 	case g.Now().Sub(g.growth.changed) < settleTime:
 	case len(working) > 0 && room.overloaded():
-		g.dismiss(working[len(working)-1:])
+		g.dismiss(working[len(working)/2:])
+	case slices.ContainsFunc(working, func(a *attempt) bool { return a.usage == Usage{} }): // its cost is still unknown
 	default:
 		g.grow(room)
 	}
 }
 
+// sizes returns the size of a planned cluster, and that of an additional one.
+func (g *searching) sizes() (planned, additional size) {
+	o := g.Setup.Options
+	planned = size{o.Nodes, o.Rate}
+	if additional = planned; g.Smaller {
+		additional.nodes = min(lighterNodes, o.Nodes)
+	}
+	if o.Bursts {
+		additional.rate *= lighterRate
+	}
+	return planned, additional
+}
+
+// usages returns what a further additional cluster would take from the machine, and what the running clusters do. It
+// prefers measurements under faults to the estimate from the first warm-up.
+func (g *searching) usages() (each Usage, running []Usage) {
+	planned, additional := g.sizes()
+	var sum Usage
+	var measured int
+	for _, a := range g.attempts {
+		if a.Role == clusters.Additional && a.usage != (Usage{}) {
+			sum.CPUs += a.usage.CPUs
+			sum.Memory += a.usage.Memory
+			measured++
+		}
+	}
+	if each = g.growth.first.estimate(planned, additional); measured > 0 {
+		each = Usage{sum.CPUs / float64(measured), sum.Memory / uint64(measured)}
+	}
+	for _, a := range g.attempts {
+		switch {
+		case a.ended:
+		case a.Role == clusters.Additional:
+			running = append(running, cmp.Or(a.usage, each))
+		default:
+			running = append(running, cmp.Or(a.usage, g.growth.first.estimate(planned, planned)))
+		}
+	}
+	return each, running
+}
+
 // grow starts as many clusters as there is room for.
 func (g *searching) grow(room Room) {
-	left := g.growth.until.Sub(g.Now())
-	if left < shortest(g.Setup) || g.ctx.Err() != nil {
+	// The verdict must not wait for a cluster, which takes about as long to remove as to start.
+	started, left := g.growth.first.Started, g.growth.until.Sub(g.Now())
+	overhead := 2 * started
+	if left < max(shortest(g.Setup), 2*overhead) || g.ctx.Err() != nil {
 		return
 	}
-	first := size{g.Setup.Options.Nodes, g.Setup.Options.Rate}
-	additional := first
-	if g.Lighter {
-		additional = size{min(lighterNodes, first.nodes), lighterRate * first.rate}
+	planned, additional := g.sizes()
+	each, running := g.usages()
+	// Containers keep the CPUs busy for seconds while they start, at the daemon's priority.
+	atOnce := max(1, int(settleTime/max(started, time.Millisecond)))
+	most := maxAdditional
+	if g.Setup.System.Traits().Attached != nil {
+		most = maxProjects
 	}
-	each := g.growth.usage.scaled(first, additional)
-	busy := g.growth.usage.underFaults() + float64(len(g.working()))*each.underFaults()
-	n := min(room.carries(each, busy), 1+maxAdditional-len(g.attempts))
+	n := min(room.carries(each, running...), atOnce, 1+most-len(running), maxClusters/2-len(g.attempts))
+	length := min(left-overhead, max(g.Setup.Options.EssentialsFrom, longestAdditional))
 	for range n {
-		g.start(&attempt{Facts: clusters.Facts{Role: clusters.Additional, Smaller: additional.nodes < first.nodes},
-			worker: g.newWorker(0), setup: g.additional(additional, left)})
+		g.start(&attempt{Facts: clusters.Facts{Role: clusters.Additional, Smaller: additional.nodes < planned.nodes},
+			worker: g.newWorker(0), setup: g.additional(additional, length)})
 	}
 	if n > 0 {
 		g.growth.changed = g.Now()
-		g.note(fmt.Sprintf("%.1f CPUs are idle: adding %s of %s, at %.1f CPUs each", room.Idle, format.Of(n, "cluster"),
-			format.Of(additional.nodes, "node"), each.underFaults()))
+		g.note(fmt.Sprintf("%.1f CPUs are idle: adding %s of %s, at %.2f CPUs each", room.Idle, format.Of(n, "cluster"),
+			format.Of(additional.nodes, "node"), each.CPUs))
 	}
 }
 
 // additional returns the run of the next additional cluster.
 func (g *searching) additional(of size, length time.Duration) runner.Setup {
 	s := g.Setup
+	if g.KeepGoing {
+		s, _ = g.avoid.setup(false, g.subsets.blamed...)
+		s.Options.StopAtViolation = len(g.avoid.tolerated) == 0
+	}
 	o := &s.Options
+	if of.rate < o.Rate {
+		o.FullRate = o.Rate
+	}
 	o.Nodes, o.Rate, o.Required, o.EssentialsFrom = of.nodes, of.rate, nil, 0
 	o.Duration = max(length, o.WarmUp+time.Second).Round(time.Second)
 	// Consecutive seeds would make two runs share most of their clusters.

@@ -24,38 +24,61 @@ import (
 	"coup/nemesis"
 )
 
-var smallStore = Usage{CPUs: 0.9, Start: 1600 * time.Millisecond, Memory: 200 << 20}
+var smallStore = Measurement{CPUs: 0.7, StartCPU: 600 * time.Millisecond, Memory: 100 << 20}
 
 func TestHowManyClustersAMachineCarries(t *testing.T) {
 	for name, c := range map[string]struct {
-		first Usage
+		first Measurement
 		room  Room
 		want  int
 	}{
-		"two idle CPUs":          {smallStore, Room{CPUs: 2, Idle: 1}, 2},
-		"one of them is busy":    {smallStore, Room{CPUs: 2, Idle: 0.1}, 0},
-		"four CPUs, one is busy": {smallStore, Room{CPUs: 4, Idle: 2.1}, 5},
-		"a quota on a big host":  {smallStore, Room{CPUs: 1, Idle: 15}, 0},
-		"little memory":          {smallStore, Room{CPUs: 8, Idle: 7.5, Memory: 900 << 20}, 1},
+		"two idle CPUs":          {smallStore, Room{CPUs: 2, Idle: 1.4}, 5},
+		"one of them is busy":    {smallStore, Room{CPUs: 2, Idle: 0.4}, 0},
+		"four CPUs, one is busy": {smallStore, Room{CPUs: 4, Idle: 2.4}, 9},
+		"a quota on a big host":  {smallStore, Room{CPUs: 1, Idle: 15}, 1},
+		"half a CPU":             {smallStore, Room{CPUs: 0.5, Idle: 15}, 0},
+		"little memory":          {smallStore, Room{CPUs: 8, Idle: 7.5, Memory: 400 << 20}, 1},
+		"the budget of two CPUs": {Measurement{Memory: 300 << 20}, Room{CPUs: 2, Idle: 2, Memory: 64 << 30}, 3},
 		"stalls":                 {smallStore, Room{CPUs: 8, Idle: 7.5, Stalled: 0.2}, 0},
-		"a heavy system":         {Usage{CPUs: 1.8}, Room{CPUs: 2, Idle: 0.2}, 0},
-		"expensive restarts":     {Usage{CPUs: 0.3, Start: 20 * time.Second}, Room{CPUs: 2, Idle: 1.7}, 0},
-		"a tiny one, none idle":  {Usage{CPUs: 0.001}, Room{CPUs: 2, Idle: 0.05}, 0},
+		"a heavy system":         {Measurement{CPUs: 1.8}, Room{CPUs: 2, Idle: 0.6}, 0},
+		"expensive restarts":     {Measurement{CPUs: 0.3, StartCPU: 20 * time.Second}, Room{CPUs: 2, Idle: 1.7}, 0},
+		"a tiny one, none idle":  {Measurement{CPUs: 0.001}, Room{CPUs: 2, Idle: 0.05}, 0},
 	} {
-		require.Equal(t, c.want, c.room.carries(c.first.scaled(size{5, 200}, size{3, 100}), c.first.underFaults()), name)
+		planned := size{5, 200}
+		got := c.room.carries(c.first.estimate(planned, size{3, 50}), c.first.estimate(planned, planned))
+		require.Equal(t, c.want, got, name)
 	}
 }
 
+// usageLog is a measurer that keeps the reports under faults.
+type usageLog []Usage
+
+func (*usageLog) Measured(Measurement) {}
+func (l *usageLog) Used(u Usage)       { *l = append(*l, u) }
+
+// Catches a cluster that seems cheap because a container has exited with its CPU time.
+func TestTheUsageUnderFaultsKeepsTheTimeOfContainersThatHaveExited(t *testing.T) {
+	var reports usageLog
+	m := meter{to: &reports, faulted: time.Unix(0, 0), latest: sample{cpu: 9 * time.Second}}
+	for i, total := range []time.Duration{10, 4, 4, 5} {
+		m.add(sample{time.Unix(int64(i+1), 0), total * time.Second, 7})
+	}
+	require.Equal(t, usageLog{{CPUs: 0.5, Memory: 7}}, reports)
+}
+
 // roomForTwo has no room for a third additional cluster of smallStore, although its idle CPUs do not change.
-var roomForTwo = Room{CPUs: 1.7, Idle: 0.8}
+var roomForTwo = Room{CPUs: 1.2, Idle: 0.6}
 
 // A fakeTeam runs clusters that take their duration in virtual time.
 type fakeTeam struct {
-	alone    string
-	outside  int                            // the cluster that writes outside {data}; 0 for none
-	room     func(since time.Duration) Room // nil for room for two more
-	duration time.Duration                  // of a run that is longer than the default
-	removal  time.Duration                  // how long a cluster lasts after it has reported a violation
+	keepGoing bool
+	alone     string
+	started   time.Duration                  // see Measurement
+	used      Usage                          // of each cluster under faults; zero if that is never known
+	outside   int                            // the cluster that writes outside {data}; 0 for none
+	room      func(since time.Duration) Room // nil for room for two more
+	duration  time.Duration                  // of a run that is longer than the default
+	removal   time.Duration                  // how long a cluster lasts after it has reported a violation
 	// ends changes the report of a cluster, and returns after how long it ends by itself, or 0 for its duration.
 	ends func(number int, r *checker.Report, dir string) time.Duration
 
@@ -89,8 +112,11 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 		}
 	}
 	if m.claim(own); m.Leads {
-		s.Observer.(measurer).Measured(Measurement{smallStore, f.alone})
+		found := smallStore
+		found.Alone, found.Started = f.alone, f.started
+		s.Observer.(measurer).Measured(found)
 	}
+	s.Observer.(measurer).Used(f.used)
 	for time.Since(begun) < length && ctx.Err() == nil {
 		if _, err := os.Stat(m.dismissal()); err == nil {
 			break
@@ -121,13 +147,15 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 func (f *fakeTeam) do(t *testing.T) (r Result) {
 	s := withWorkers(t, nil).Setup
 	s.Options.EssentialsFrom, s.Options.Duration = time.Minute, max(s.Options.Duration, f.duration)
+	s.Options.Bursts = true
 	ring, _ := nemesis.Find("majorities-ring")
 	s.Faults = append(s.Faults, ring)
 	f.setups, f.ranFor = map[int]runner.Setup{}, map[int]time.Duration{}
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
 		var err error
-		r, err = Search{Setup: s, Grows: true, Lighter: true, Run: f.run,
+		r, err = Search{Setup: s, Grows: true, Smaller: true, KeepGoing: f.keepGoing, Run: f.run,
+			Starting: func(int, string) {},
 			Room: func(time.Duration, float64) Room {
 				if f.room != nil {
 					return f.room(time.Since(begun))
@@ -136,7 +164,7 @@ func (f *fakeTeam) do(t *testing.T) (r Result) {
 			}}.Do(t.Context(), t.Context())
 		require.NoError(t, errors.Join(err, r.Unwritten))
 	})
-	if len(r.Clusters) > 1 {
+	if len(r.Clusters) > 1 && r.Single() {
 		dir, stored, err := rundir.LatestVerdict(s.Options.Results)
 		require.NoError(t, err)
 		require.Equal(t, filepath.Base(r.Dir), filepath.Base(dir))
@@ -155,7 +183,7 @@ func TestTheFirstClusterOfATeamIsTheRunAsPlanned(t *testing.T) {
 	first, second, third := f.setups[1].Options, f.setups[2].Options, f.setups[3].Options
 	require.Len(t, first.Required, 4)
 	require.Equal(t, []int{5, 3, 3}, []int{first.Nodes, second.Nodes, third.Nodes})
-	require.Equal(t, []float64{200, 100, 100}, []float64{first.Rate, second.Rate, third.Rate})
+	require.Equal(t, []float64{200, 50, 200}, []float64{first.Rate, second.Rate, second.FullRate})
 	require.NotEqual(t, second.Seed, third.Seed)
 	require.NoError(t, second.Validate(f.setups[2].Faults))
 	require.False(t, f.reclaims)
@@ -310,4 +338,56 @@ func TestAdditionalClustersLastFiveMinutesAtMost(t *testing.T) {
 		f.do(t)
 		require.Equal(t, want, f.setups[2].Options.Duration)
 	}
+}
+
+func TestALongRunReplacesItsAdditionalClustersForHalfAnHour(t *testing.T) {
+	f := &fakeTeam{duration: time.Hour, used: Usage{CPUs: 0.3}}
+	f.do(t)
+	require.Len(t, f.setups, 1+2*int(growingTime/longestAdditional))
+}
+
+// Catches an estimate from the warm-up that outlives the measurements under faults.
+func TestClustersThatProveCheapMakeRoomForMore(t *testing.T) {
+	f := &fakeTeam{used: Usage{CPUs: 0.15, Memory: 50 << 20}}
+	f.do(t)
+	require.Len(t, f.setups, 7, "at 0.15 CPUs each, in nine tenths of 1.2")
+}
+
+// Catches containers that starve the first cluster by starting all at once, or that make its verdict wait.
+func TestClustersThatStartSlowlyAreAddedInTurnAndEndInTime(t *testing.T) {
+	f := &fakeTeam{started: 4 * time.Second, used: Usage{CPUs: 0.3}}
+	f.do(t)
+	require.Equal(t, 52*time.Second, f.setups[2].Options.Duration)
+	require.Equal(t, 52*time.Second-settleTime, f.setups[3].Options.Duration)
+}
+
+// Catches a failure of an additional cluster that --keep-going loses or keeps running into, and a failure of a planned
+// one that ends the others.
+func TestASearchThatKeepsGoingGrows(t *testing.T) {
+	for _, failing := range []int{1, 2} {
+		f := &fakeTeam{keepGoing: true, duration: 2 * time.Minute, used: Usage{CPUs: 0.3}}
+		f.ends = func(number int, r *checker.Report, _ string) time.Duration {
+			if number != failing {
+				return 0
+			}
+			r.Reasons = []record.Reason{{Verdict: crash.Verdict, Checker: crash.Checker, Text: crash.Proof[0]}}
+			r.DistinctFailures = []checker.Failure{crash}
+			return 10 * time.Second
+		}
+		r := f.do(t)
+		require.Equal(t, record.Violation, r.Report.Verdict)
+		require.Equal(t, r.Clusters[failing-1].Role, r.Clusters[3].Role)
+		require.Contains(t, f.setups[3].Options.Faults, "kill-node")
+		require.NotContains(t, f.setups[len(f.setups)].Options.Faults, "kill-node")
+		require.Greater(t, f.ranFor[3], time.Minute)
+		stored, err := Load(r.Dir)
+		require.NoError(t, err)
+		require.False(t, stored.Grows, "it has a directory of its own")
+		require.Len(t, stored.Clusters, len(r.Clusters))
+	}
+
+	r := (&fakeTeam{keepGoing: true}).do(t)
+	require.Equal(t, record.Pass, r.Report.Verdict)
+	require.Len(t, r.Clusters, 3)
+	require.Equal(t, r.Clusters[0].Dir, r.Dir)
 }

@@ -17,7 +17,6 @@ import (
 	"coup/cluster"
 	"coup/cluster/outside"
 	"coup/internal/judge/clusters"
-	"coup/internal/machine"
 	"coup/internal/process"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
@@ -28,7 +27,10 @@ import (
 type Member struct {
 	Number int // from 1
 	Role   clusters.Role
-	Leads  bool   // it is the first cluster of a search that grows
+	Leads  bool // it is a planned cluster of a search that grows
+	// InTurn means that it is one of successive clusters, which may inherit files outside {data} from each other. It
+	// reports those that it leaves.
+	InTurn bool
 	Dir    string // holds the claims, the dismissals and the outside writes of all clusters
 }
 
@@ -75,6 +77,30 @@ func (m Member) outside() (dirs []string) {
 	return dirs
 }
 
+func (m Member) leftoversFile() string {
+	return filepath.Join(m.Dir, fmt.Sprint("leftovers ", m.Number))
+}
+
+// askForLeftovers is like watchLeftovers, for a run in another process.
+func (m Member) askForLeftovers(traced []outside.Write) func() []outside.Write {
+	_ = rundir.WriteJSON(m.leftoversFile()+" traced", traced) // a use that is not seen excuses nothing
+	return func() (left []outside.Write) {
+		_ = readJSON(m.leftoversFile(), &left) // and neither does a write
+		return left
+	}
+}
+
+// reportLeftovers is the counterpart of askForLeftovers in the cluster's process. Call report after the run.
+func (m Member) reportLeftovers(s *runner.Setup) (report func()) {
+	if !m.InTurn {
+		return func() {}
+	}
+	var traced []outside.Write
+	_ = readJSON(m.leftoversFile()+" traced", &traced)
+	left := watchLeftovers(s, traced)
+	return func() { _ = rundir.WriteJSON(m.leftoversFile(), left()) }
+}
+
 // reportOutside makes the writes of a cluster known to outside, until ctx is done and once more then.
 func (m Member) reportOutside(ctx context.Context, c outside.Observer) {
 	for last := false; !last; {
@@ -87,33 +113,25 @@ func (m Member) reportOutside(ctx context.Context, c outside.Observer) {
 	}
 }
 
-// A Measurement describes the first cluster of a search that grows, at the end of its warm-up.
-type Measurement struct {
-	Usage
-	Alone string // why no other cluster may run beside it, as a clause; empty if one may
-}
-
-// A measurer is an Observer that is told of the Measurement.
-type measurer interface{ Measured(Measurement) }
-
 // A proofObserver is an Observer that receives a violation before its cluster is removed.
 type proofObserver interface{ Proven(checker.Report) }
 
 // join makes a run the member's. It must be called in the cluster's own process.
 // The caller must call leave after the run.
 func (m Member) join(s *runner.Setup, events sender) (leave func()) {
-	o, start := &memberObserver{sender: events, member: m}, s.Start
+	o, start := &memberObserver{sender: events, member: m, meter: meter{to: events, leads: m.Leads}}, s.Start
 	s.Observer, s.Team = o, schedule.Team{Claim: m.claim, Additional: m.Additional(), Dismissed: o.dismissed.Load}
 	s.Aside = m.Role != clusters.Planned
 	var reporting sync.WaitGroup
 	running, cancel := context.WithCancel(context.Background())
-	s.Start = func(ctx context.Context, options cluster.Options) (_ cluster.Cluster, err error) {
-		o.began = o.takeSample()
-		o.cluster, err = start(ctx, options)
-		if c, sees := o.cluster.(outside.Observer); sees {
+	s.Start = func(ctx context.Context, options cluster.Options) (cluster.Cluster, error) {
+		o.meter.began = o.meter.takeSample()
+		started, err := start(ctx, options)
+		o.meter.cluster, o.meter.started = started, time.Now()
+		if c, sees := started.(outside.Observer); sees {
 			reporting.Go(func() { m.reportOutside(running, c) })
 		}
-		return o.cluster, err
+		return started, err
 	}
 	leave = func() {
 		cancel()
@@ -126,95 +144,25 @@ func (m Member) join(s *runner.Setup, events sender) (leave func()) {
 	return leave
 }
 
-// A memberObserver measures the first cluster, and tells an additional one when to end.
+// A memberObserver measures a cluster, and tells an additional one when to end.
 type memberObserver struct {
 	sender
 	member    Member
-	cluster   cluster.Cluster
+	meter     meter
 	dismissed atomic.Bool
-
-	began    sample   // before the nodes started
-	warming  []sample // during the warm-up; nil at other times
-	repeated bool     // the nodes were started many times before the workload
-	formed   sample   // when that began
 }
-
-// A sample holds the totals of the cluster's processes.
-type sample struct {
-	at     time.Time
-	cpu    time.Duration
-	memory uint64
-}
-
-// measuredTime is the end of the warm-up that is measured. Clients may still be starting before that.
-const measuredTime = 400 * time.Millisecond
 
 // Step implements runner.Observer.
 func (o *memberObserver) Step(s runner.Step) {
 	o.sender.Step(s)
-	switch {
-	case !o.member.Leads:
-	case s.Name == runner.StepFirstStart && !o.repeated:
-		o.repeated, o.formed = true, o.takeSample()
-	case s.Name != runner.StepWarmUp:
-	case s.State == runner.StepBegan:
-		o.warming = []sample{o.takeSample()}
-	case s.State == runner.StepDone:
-		m := o.measure()
-		o.send(event{Measured: &m})
-		fallthrough
-	default:
-		o.warming = nil
-	}
+	o.meter.step(s)
 }
 
 // Progress implements runner.Observer.
 func (o *memberObserver) Progress(p runner.Progress) {
 	o.sender.Progress(p)
-	if o.warming != nil {
-		o.warming = append(o.warming, o.takeSample())
-	}
+	o.meter.tick()
 	if _, err := os.Stat(o.member.dismissal()); err == nil {
 		o.dismissed.Store(true)
 	}
-}
-
-func (o *memberObserver) measure() (m Measurement) {
-	from, to := o.warming[0], o.takeSample()
-	for _, s := range o.warming {
-		if to.at.Sub(s.at) >= measuredTime {
-			from = s
-		}
-	}
-	if to.at.Sub(from.at) < measuredTime/2 {
-		return Measurement{Alone: "the warm-up was too short to measure a cluster"}
-	}
-	if !o.repeated {
-		o.formed = o.warming[0]
-	}
-	m.Usage = Usage{CPUs: (to.cpu - from.cpu).Seconds() / to.at.Sub(from.at).Seconds(),
-		Start: o.formed.cpu - o.began.cpu, Memory: to.memory}
-	if err := o.checkApart(); err != nil {
-		m.Alone = err.Error()
-	}
-	return m
-}
-
-// checkApart returns why no other cluster may run beside this one, or nil.
-func (o *memberObserver) checkApart() error {
-	if c, ok := o.cluster.(interface{ CheckApart() error }); ok {
-		return c.CheckApart()
-	}
-	return errors.New("this environment cannot keep clusters apart")
-}
-
-// takeSample measures this process, its descendants, and the processes that a daemon runs for the cluster.
-func (o *memberObserver) takeSample() sample {
-	s := sample{at: time.Now()}
-	var others []int
-	if c, ok := o.cluster.(interface{ ProcessRoots() []int }); ok {
-		others = c.ProcessRoots()
-	}
-	s.cpu, s.memory = machine.Used(others...)
-	return s
 }

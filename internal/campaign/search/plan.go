@@ -18,7 +18,7 @@ const imageTries = 3
 
 // plan returns a worker's next cluster, or nil if its time is up.
 func (g *searching) plan(w *worker) *attempt {
-	if g.Grows {
+	if g.Grows && !g.KeepGoing {
 		return &attempt{worker: w, setup: g.Setup}
 	}
 	o, failover := g.Setup.Options, g.Setup.System.Traits().Failover

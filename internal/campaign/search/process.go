@@ -177,8 +177,10 @@ func (a Assignment) Run(ctx, killCtx context.Context, s runner.Setup, stdout io.
 		s.Skipped = append(s.Skipped, nemesis.LeftOut{Fault: nemesis.Fault{Name: f.Fault}, Reason: errors.New(f.Reason)})
 	}
 	leave := a.Member.join(&s, events)
+	report := a.Member.reportLeftovers(&s)
 	c, err := run(ctx, killCtx, s)
 	leave()
+	report()
 	events.close()
 	o := childResult{Report: c.Report.Bounded(), Omitted: map[int]int{}, Dir: c.Dir}
 	for i, reason := range o.Report.Reasons {

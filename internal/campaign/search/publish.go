@@ -41,6 +41,10 @@ func (r *Result) publish(setup runner.Setup) {
 		return
 	}
 	var err error
+	if r.Grows { // it has gone on past a failure, so no cluster stands for it
+		r.Grows, r.Dir = false, ""
+		_ = r.retract() // at worst, the first cluster keeps doubts that its search has resolved
+	}
 	if r.Dir == "" {
 		if r.info, err = setup.Info(r.started); err == nil {
 			r.Dir, err = rundir.MakeDirectory(filepath.Join(root, setup.Options.Name), r.started)

@@ -42,9 +42,9 @@ type Search struct {
 	Announce func(r Result, control time.Duration)
 	// Workers is the number of clusters at a time; 0 means 1.
 	Workers int
-	// Grows adds clusters while the machine has room. It needs one worker, and excludes KeepGoing. Lighter lets them have
-	// fewer nodes and a lower rate.
-	Grows, Lighter bool
+	// Grows adds clusters while the machine has room. It needs one worker. Smaller lets them have fewer nodes. They have
+	// a lower rate if Options.Bursts allows changing it.
+	Grows, Smaller bool
 	// Run executes the run of one cluster; see runner.Run. It is called concurrently.
 	Run func(ctx, killCtx context.Context, s runner.Setup, m Member) (runner.Conclusion, error)
 	// Starting is called before each cluster but a worker's first, with its number from 1 and a phrase that says what it
@@ -118,6 +118,7 @@ type attempt struct {
 	begun            time.Time
 	ended, dismissed bool
 	recent           []runner.Progress // of the latest settleTime
+	usage            Usage             // zero until it has been measured under faults
 }
 
 // A searching is a search in progress. Its methods need mu, except for those that wait for clusters.
@@ -220,7 +221,8 @@ func (g *searching) start(a *attempt) {
 	}
 	g.attempts = append(g.attempts, a)
 	a.Number, a.Nodes, a.begun = len(g.attempts), a.setup.Options.Nodes, g.Now()
-	a.member = Member{Number: a.Number, Role: a.Role, Dir: g.dir, Leads: g.Grows && a.Number == 1}
+	a.member = Member{Number: a.Number, Role: a.Role, Dir: g.dir, Leads: g.Grows && a.Role == clusters.Planned,
+		InTurn: g.Grows && g.KeepGoing && a.Role != clusters.Additional}
 	if a.worker.clusters > 1 {
 		g.Starting(a.Number, a.avoiding)
 	}
@@ -255,9 +257,7 @@ func (g *searching) await() {
 // finish adds the outcome of a cluster to the result, and starts its successor, if there is one.
 func (g *searching) finish(a *attempt, c Cluster, err error) {
 	r, w := &g.result, a.worker
-	if a.ended = true; a.Role == clusters.Planned {
-		g.dismissAll()
-	}
+	a.ended = true
 	_, invalid := errors.AsType[*systems.OptionError](err)
 	if err != nil && len(g.attempts) == 1 && !g.Grows || invalid && a.Number <= g.Workers {
 		g.err = err
@@ -275,6 +275,9 @@ func (g *searching) finish(a *attempt, c Cluster, err error) {
 	slices.SortFunc(r.Clusters, func(a, b Cluster) int { return a.Number - b.Number })
 	if g.KeepGoing || c.Report.Verdict != record.Pass {
 		a.member.withdraw()
+	}
+	avoidable := g.KeepGoing && (a.Role == clusters.Planned || len(c.Report.DistinctFailures) > 0)
+	if c.Report.Verdict != record.Pass && !avoidable {
 		g.growth.until = time.Time{} // the next one would fare no better
 	}
 	if r.Rule(c).Standing == clusters.Open {
@@ -288,18 +291,33 @@ func (g *searching) finish(a *attempt, c Cluster, err error) {
 		g.stopOthers(w)
 	}
 	r.Unfinished = "The run was killed before it had finished."
-	if next, _ := r.record().Pending(); !g.Grows || next > 0 && g.attempts[0].ended {
+	if next, _ := r.record().Pending(); !g.Grows || r.record().Searched() || next > 0 && g.attempts[0].ended {
 		r.publish(g.Setup)
 	}
-	if a.Role == clusters.Planned && r.record().Searched() && w.ctx.Err() == nil {
-		g.learn(a, c, earlier)
-		g.start(g.plan(w))
+	if a.Role == clusters.Additional && g.KeepGoing && r.Rule(c).Standing == clusters.Counts {
+		g.avoid.learn(c.Report.DistinctFailures)
 	}
+	if a.Role != clusters.Planned {
+		return
+	}
+	var next *attempt
+	if r.record().Searched() && w.ctx.Err() == nil {
+		g.learn(a, c, earlier)
+		next = g.plan(w)
+	}
+	if g.start(next); next == nil {
+		g.dismissAll()
+	}
+}
+
+// hasGrown reports whether an additional cluster has been started.
+func (g *searching) hasGrown() bool {
+	return slices.ContainsFunc(g.attempts, func(a *attempt) bool { return a.Role == clusters.Additional })
 }
 
 // noteCompany records how other clusters may have affected one.
 func (g *searching) noteCompany(a *attempt, c *Cluster) {
-	if a.Confirms > 0 || g.Workers == 1 && (!g.Grows || len(g.attempts) == 1) {
+	if a.Confirms > 0 || g.Workers == 1 && !g.hasGrown() {
 		return
 	}
 	if now := a.latest(); now.Now >= shortestWatch {

@@ -62,8 +62,8 @@ func (r *Run) Search(stopCtx, killCtx context.Context, e testbed.Environment, s 
 	s.Implied = os.Getenv(search.ImpliedVariable) != ""
 	atOnce := r.Workers
 	if s.Grows {
-		atOnce, s.Lighter = search.MaxWorkers, s.Lighter && r.System.Traits().Nodes == 0 &&
-			len(r.System.Traits().Witnesses) == 0
+		t := r.System.Traits()
+		atOnce, s.Smaller = search.MaxWorkers, s.Smaller && t.Nodes == 0 && len(t.Witnesses) == 0 && t.Attached == nil
 	}
 	if atOnce > 1 {
 		s.Observe, s.Run = observer.Clusters(r.Workers), r.processes(search.ThisMachine().CPUsOfWorker(atOnce)).Run
@@ -129,7 +129,7 @@ func (r *Run) MayGrow(e testbed.Environment) bool {
 	if e.Name == testbed.Namespaces && !r.mayWatchWrites() {
 		return false // nothing would show that the clusters share files
 	}
-	return e.Disposable() && !netns.Inside() && !r.KeepGoing && search.MayGrow(r.setup(e, nil))
+	return e.Disposable() && !netns.Inside() && search.MayGrow(r.setup(e, nil))
 }
 
 // UsePrivateTmp gives the cluster of an assignment a /tmp of its own if it runs in namespaces, which the caller is

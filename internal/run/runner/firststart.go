@@ -24,6 +24,9 @@ const (
 	// crash images.
 	firstStartShare     = 8
 	soleFirstStartShare = 4
+	// earlyFirstStarts replaces that time in a default run, whose workload must not wait, if the crash images or an
+	// additional cluster go on with the search.
+	earlyFirstStarts = 2 * time.Second
 	// namedFirstStarts is how many times a named crash point is hit. firstStartMisses is how many consecutive starts
 	// may reach no crash point before the search stops.
 	namedFirstStarts = 3
@@ -38,7 +41,7 @@ func (s *Setup) splitFirstStart() (c crashPoints) {
 		return c
 	}
 	replay := slices.ContainsFunc(s.Options.Schedule, func(p nemesis.Planned) bool { return p.CrashHits != nil })
-	long := s.Options.Duration >= schedule.LongRun && !s.Team.Additional ||
+	long := s.Options.Duration >= schedule.LongRun && (!s.Team.Additional || s.Team.Claim("first start")) ||
 		s.Options.Environment == simulatedEnvironment
 	s.Options.Schedule = slices.DeleteFunc(slices.Clone(s.Options.Schedule), func(p nemesis.Planned) bool {
 		early := p.CrashHits != nil && p.CrashHits.Install.AtFirstStart()
@@ -128,6 +131,9 @@ func (s *firstStarts) next(f nemesis.Fault, hits int, spent time.Duration) (p ne
 	}
 	if len(s.Faults) == 1 && !s.hasImages() {
 		return p, spent < s.Options.Duration/soleFirstStartShare
+	}
+	if s.Options.EarlyFaults && !s.Team.Additional && (s.hasImages() || s.Team.Claim != nil) {
+		return p, spent < earlyFirstStarts
 	}
 	return p, spent < s.Options.Duration/firstStartShare
 }

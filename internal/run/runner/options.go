@@ -62,6 +62,8 @@ type Options struct {
 	Adaptive bool `json:"adaptive,omitempty"`
 	// Bursts lets an adaptive schedule raise or lower the rate, so that the system compacts its log sooner or later.
 	Bursts bool `json:"bursts,omitempty"`
+	// FullRate replaces Rate while a fault asks for load, if clients work lightly otherwise. 0 means Rate.
+	FullRate float64 `json:"full_rate,omitempty"`
 	// Required names the faults that an adaptive run must test. It injects the other Faults as time allows.
 	Required []string `json:"required,omitempty"`
 	// EssentialsFrom is the Duration from which an adaptive run must also test the essential faults. 0 means never.

@@ -118,6 +118,7 @@ func (l *loop) warmUp() workload.Load {
 	g := l.workload.Load(workload.Options{
 		Seed: o.Seed, Nodes: l.nodes, Rate: o.Rate, Concurrency: o.Concurrency, Keys: o.Keys, KeyPrefix: o.KeyPrefix,
 		Until:      workload.Never, // the loop ends it
+		FullRate:   o.FullRate,
 		LeaseReads: o.leaseReads(), LocalReads: o.followerReads(), Scans: l.traits.Scans, Capabilities: l.capabilities,
 		Varied: o.Mix == FullMix, ValueSize: o.variedSizes(l.capabilities, l.traits), Readers: o.readers(),
 		MaxWait: l.traits.Failover, SmallColdValues: o.SmallColdValues,

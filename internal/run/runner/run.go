@@ -68,8 +68,7 @@ type Setup struct {
 	Proven func(Conclusion)
 	// ReportOnlyFailures omits the reports of a run that passes or tests too little, for a caller that deletes such runs.
 	ReportOnlyFailures bool
-	// Team divides the opening among several clusters. An additional one leaves the first start and crash images to the
-	// first.
+	// Team divides the opening among several clusters. An additional one leaves crash images to the first.
 	Team schedule.Team
 	// Aside keeps the run from becoming the latest one.
 	Aside bool

@@ -1,0 +1,129 @@
+package search
+
+import (
+	"errors"
+	"time"
+
+	"coup/cluster"
+	"coup/internal/machine"
+	"coup/internal/run/runner"
+)
+
+const (
+	// measuredTime is the end of the warm-up that is measured. Clients may still be starting before that.
+	measuredTime = 400 * time.Millisecond
+	// usageEvery is how often a cluster reports its usage under faults.
+	usageEvery = time.Second
+	// usageFrom is how long a cluster must have been under faults for that usage to replace the estimate.
+	usageFrom = 4 * time.Second
+)
+
+// A measurer is an Observer that is told what a cluster takes from the machine.
+type measurer interface {
+	Measured(Measurement)
+	// Used reports the mean CPU usage since the warm-up, and the current memory.
+	Used(Usage)
+}
+
+// A meter measures a cluster from within its own process.
+type meter struct {
+	to      measurer
+	leads   bool // it owes a Measurement
+	cluster cluster.Cluster
+
+	began    sample    // before the environment started the nodes
+	started  time.Time // when it had done so
+	repeated bool      // the nodes were started many times before the workload
+	formed   sample    // when that began
+	warming  []sample  // during the warm-up; nil at other times
+
+	faulted time.Time     // when the warm-up ended; zero unless the faults are in progress
+	latest  sample        // since then
+	spent   time.Duration // CPU time since then
+}
+
+// A sample holds the totals of the cluster's processes.
+type sample struct {
+	at     time.Time
+	cpu    time.Duration
+	memory uint64
+}
+
+// step follows the phases of the run.
+func (m *meter) step(s runner.Step) {
+	switch {
+	case s.Name == runner.StepFirstStart && !m.repeated:
+		m.repeated, m.formed = true, m.takeSample()
+	case s.Name == runner.StepHeal:
+		m.faulted = time.Time{}
+	case s.Name != runner.StepWarmUp:
+	case s.State == runner.StepBegan && m.leads:
+		m.warming = []sample{m.takeSample()}
+	case s.State == runner.StepDone:
+		m.latest = m.takeSample()
+		if m.faulted = m.latest.at; m.leads {
+			m.to.Measured(m.measure())
+		}
+		fallthrough
+	default:
+		m.warming = nil
+	}
+}
+
+// tick takes a sample if one is due.
+func (m *meter) tick() {
+	if m.warming != nil {
+		m.warming = append(m.warming, m.takeSample())
+	} else if !m.faulted.IsZero() && time.Since(m.latest.at) >= usageEvery {
+		m.add(m.takeSample())
+	}
+}
+
+// add takes in a sample under faults. The total falls when a container exits, since nothing inherits its CPU time.
+func (m *meter) add(s sample) {
+	m.spent += max(0, s.cpu-m.latest.cpu)
+	m.latest = s
+	if elapsed := s.at.Sub(m.faulted); elapsed >= usageFrom {
+		m.to.Used(Usage{m.spent.Seconds() / elapsed.Seconds(), s.memory})
+	}
+}
+
+func (m *meter) measure() Measurement {
+	from, to := m.warming[0], m.latest
+	for _, s := range m.warming {
+		if to.at.Sub(s.at) >= measuredTime {
+			from = s
+		}
+	}
+	if to.at.Sub(from.at) < measuredTime/2 {
+		return Measurement{Alone: "the warm-up was too short to measure a cluster"}
+	}
+	if !m.repeated {
+		m.formed = m.warming[0]
+	}
+	found := Measurement{CPUs: (to.cpu - from.cpu).Seconds() / to.at.Sub(from.at).Seconds(), Memory: to.memory,
+		StartCPU: m.formed.cpu - m.began.cpu, Started: m.started.Sub(m.began.at)}
+	if err := m.checkApart(); err != nil {
+		found.Alone = err.Error()
+	}
+	return found
+}
+
+// checkApart returns why no other cluster may run beside this one, or nil.
+func (m *meter) checkApart() error {
+	if c, ok := m.cluster.(interface{ CheckApart() error }); ok {
+		return c.CheckApart()
+	}
+	return errors.New("this environment cannot keep clusters apart")
+}
+
+// takeSample measures this process, its descendants, and the processes that a daemon runs for the cluster.
+func (m *meter) takeSample() sample {
+	s := sample{at: time.Now()}
+	var others []int
+	if c, ok := m.cluster.(interface{ ProcessRoots() []int }); ok {
+		others = c.ProcessRoots()
+	}
+	s.cpu, s.memory = machine.Used(others...)
+	return s
+}

@@ -87,14 +87,13 @@ func (b *instance) start(ctx, ended context.Context, died func(cluster.Death)) e
 func (b *instance) follow(ctx context.Context, begun time.Time, died func(cluster.Death)) {
 	l, id, before, order := &execution{ended: make(chan struct{})}, b.id, b.starts, b.stop
 	l.begun = begun
-	if found, err := inspect(ctx, b.engine, id); err == nil {
-		l.pid = localPID(found)
-	}
+	running, _ := inspect(ctx, b.engine, id) // without a description, it is treated like a remote container
+	l.pid = localPID(running)
 	if b.onStart != nil {
 		b.onStart(l.pid)
 	}
 	b.followLog(ctx)
-	l.logs = b.recordLogs(ctx, l, begun)
+	l.logs = b.recordLogs(l, running, begun)
 	b.followsFiles = b.followsFiles || l.logs != nil
 	b.life = l
 	seen := *b

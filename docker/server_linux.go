@@ -22,11 +22,10 @@ import (
 // watch reports server processes that exit while their container keeps running. It works only if the container runs on
 // this machine's kernel and its processes are visible in /proc.
 func (b *instance) watch(ctx context.Context, l *execution, begun time.Time) {
-	found, err := inspect(ctx, b.engine, b.id)
-	if err != nil || b.port == 0 || l.logs == nil {
+	if b.port == 0 || l.logs == nil {
 		return
 	}
-	first := found.State.Pid
+	first := l.pid
 	var files [][]string // of the latest exit
 	tree.Served{
 		First: first, Program: first, Port: b.port, Command: b.server, ParentRestartTime: b.parentRestartTime,
@@ -64,12 +63,11 @@ func isVisible(c container.InspectResponse) bool {
 
 // recordLogs begins to record the log files of a running container, and the crashes of its child processes. It returns
 // nil if those are not visible.
-func (b *instance) recordLogs(ctx context.Context, l *execution, begun time.Time) logRecorder {
+func (b *instance) recordLogs(l *execution, found container.InspectResponse, begun time.Time) logRecorder {
 	if b.runDir == "" { // a test of what the daemon can do
 		return nil
 	}
-	found, err := inspect(ctx, b.engine, b.id)
-	if err != nil || !isVisible(found) {
+	if !isVisible(found) {
 		return nil
 	}
 	var volumes []string

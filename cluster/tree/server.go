@@ -3,7 +3,9 @@
 package tree
 
 import (
+	"bufio"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -246,15 +248,31 @@ func (n Served) server() (pid int, socket string) {
 // listening returns the inodes of the sockets that listen on the node's port.
 func (n Served) listening() (inodes []string) {
 	for _, family := range []string{"tcp", "tcp6"} {
-		table, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", n.First, family))
-		for line := range strings.Lines(string(table)) {
-			fields := strings.Fields(line)
-			if len(fields) > 9 && fields[3] == "0A" && strings.HasSuffix(fields[1], fmt.Sprintf(":%04X", n.Port)) {
-				inodes = append(inodes, fields[9])
-			}
+		if table, err := os.Open(fmt.Sprintf("/proc/%d/net/%s", n.First, family)); err == nil {
+			inodes = append(inodes, listenersIn(table, n.Port)...)
+			_ = table.Close()
 		}
 	}
 	return inodes
+}
+
+// listenersIn returns the inodes of the sockets in a table of /proc that listen on a port. Listeners come first, and to
+// list the other sockets the kernel visits those of the whole machine. So it reads less than a line at a time, and no
+// further than it must.
+func listenersIn(table io.Reader, port int) (inodes []string) {
+	const readSize, addressField, stateField, inodeField, listens = 128, 1, 3, 9, "0A"
+	lines := bufio.NewReaderSize(table, readSize)
+	_, _ = lines.ReadString('\n') // the header
+	for {
+		line, _ := lines.ReadString('\n')
+		fields := strings.Fields(line)
+		if len(fields) <= inodeField || fields[stateField] != listens {
+			return inodes
+		}
+		if strings.HasSuffix(fields[addressField], fmt.Sprintf(":%04X", port)) {
+			inodes = append(inodes, fields[inodeField])
+		}
+	}
 }
 
 // await waits for a process to exit and describes its exit status, if the kernel reveals that to processes other than

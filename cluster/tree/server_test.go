@@ -3,6 +3,9 @@
 package tree
 
 import (
+	"net"
+	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -27,4 +30,23 @@ func TestAParentHasAsLongAsAStartMayTake(t *testing.T) {
 	}
 	ended.Exit = "exit status 1"
 	require.True(t, Served{ParentRestartTime: time.Hour}.overdue(ended))
+}
+
+// Catches a search that stops before the last listener, and a connection that counts as one.
+func TestAllListenersAreFoundAmongConnections(t *testing.T) {
+	var ports []int
+	for range 20 {
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		defer listener.Close()
+		connection, err := net.Dial("tcp", listener.Addr().String())
+		require.NoError(t, err)
+		defer connection.Close()
+		ports = append(ports, listener.Addr().(*net.TCPAddr).Port)
+	}
+	for _, port := range ports {
+		require.NotEmpty(t, Served{First: os.Getpid(), Port: port}.listening())
+	}
+	const table = "header\n 0: 0100007F:0050 0:0 01 0:0 0:0 0 0 0 7 1\n"
+	require.Empty(t, listenersIn(strings.NewReader(table), 80))
 }

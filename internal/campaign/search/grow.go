@@ -21,6 +21,8 @@ const (
 	shortestAdditional = 15 * time.Second
 	// longestAdditional is the longest. The histories of a long run would multiply the memory that the checks need.
 	longestAdditional = 5 * time.Minute
+	// startingTime bounds the sum of the start times of the clusters that are added at once.
+	startingTime = 12 * time.Second
 	// growingTime is how long new additional clusters succeed those that end. Each of them leaves a run directory.
 	growingTime = 30 * time.Minute
 	// maxSeed keeps the seeds of additional clusters easy to type.
@@ -152,7 +154,7 @@ func (g *searching) grow(room Room) {
 	planned, additional := g.sizes()
 	each, running := g.usages()
 	// Containers keep the CPUs busy for seconds while they start, at the daemon's priority.
-	atOnce := max(1, int(settleTime/max(started, time.Millisecond)))
+	atOnce := max(1, int(startingTime/max(started, time.Millisecond)))
 	most := maxAdditional
 	if g.Setup.System.Traits().Attached != nil {
 		most = maxProjects

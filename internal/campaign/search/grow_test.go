@@ -355,10 +355,10 @@ func TestClustersThatProveCheapMakeRoomForMore(t *testing.T) {
 
 // Catches containers that starve the first cluster by starting all at once, or that make its verdict wait.
 func TestClustersThatStartSlowlyAreAddedInTurnAndEndInTime(t *testing.T) {
-	f := &fakeTeam{started: 4 * time.Second, used: Usage{CPUs: 0.3}}
+	f := &fakeTeam{started: 7 * time.Second, used: Usage{CPUs: 0.3}}
 	f.do(t)
-	require.Equal(t, 52*time.Second, f.setups[2].Options.Duration)
-	require.Equal(t, 52*time.Second-settleTime, f.setups[3].Options.Duration)
+	require.Equal(t, 46*time.Second, f.setups[2].Options.Duration)
+	require.Equal(t, 46*time.Second-settleTime, f.setups[3].Options.Duration)
 }
 
 // Catches a failure of an additional cluster that --keep-going loses or keeps running into, and a failure of a planned

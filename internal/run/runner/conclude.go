@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"coup/checker"
@@ -42,7 +43,7 @@ func (r *running) check(killCtx context.Context, render Renderer) (Conclusion, e
 		r.Proven(Conclusion{Report: report, Dir: r.Run.Dir(), Unwritten: r.unwritten})
 	}
 	found := len(r.info.Problems) + len(r.info.Findings)
-	if report.Verdict != record.Pass {
+	if report.Verdict != record.Pass && !r.isUnneeded(report) {
 		r.collect(killCtx, true)
 		if r.info.Program != nil {
 			if err := r.Run.KeepProgram(r.info.Program); err != nil {
@@ -57,6 +58,14 @@ func (r *running) check(killCtx context.Context, render Renderer) (Conclusion, e
 		report = r.verdict(killCtx, render)
 	}
 	return Conclusion{Report: report, Dir: r.Run.Dir(), Unwritten: r.unwritten}, nil
+}
+
+// isUnneeded reports whether the run is an additional cluster that has merely tested too little, for example because
+// another one has failed. Nobody will look at its data.
+func (r *running) isUnneeded(report checker.Report) bool {
+	return r.Team.Additional && !slices.ContainsFunc(report.Reasons, func(reason record.Reason) bool {
+		return reason.Gap == ""
+	})
 }
 
 // verdict completes run.json and judges the run's record. The verdict is valid even if the reports cannot be written.

@@ -19,7 +19,7 @@ type Room struct {
 	CPUs    float64 // how many this process may use
 	Idle    float64 // how many of them were idle on average
 	Memory  uint64  // available bytes; 0 if unknown
-	Stalled float64 // the largest share of the time for which a cluster was stalled
+	Stalled float64 // the largest share of the time for which a cluster was stalled, or its nodes starved of CPU
 }
 
 const (

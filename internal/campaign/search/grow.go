@@ -79,7 +79,8 @@ func (g *searching) room(period time.Duration) Room {
 	for _, a := range g.attempts {
 		if len(a.recent) > 1 && !a.ended {
 			from, to := a.recent[0], a.latest()
-			stalled = max(stalled, (to.Stalled-from.Stalled).Seconds()/max(to.Now-from.Now, time.Second).Seconds())
+			lost := max(to.Stalled-from.Stalled, to.Starved-from.Starved)
+			stalled = max(stalled, lost.Seconds()/max(to.Now-from.Now, time.Second).Seconds())
 		}
 	}
 	return g.Room(period, stalled)

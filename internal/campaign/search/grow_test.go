@@ -72,6 +72,7 @@ var roomForTwo = Room{CPUs: 1.2, Idle: 0.6}
 // A fakeTeam runs clusters that take their duration in virtual time.
 type fakeTeam struct {
 	keepGoing bool
+	starves   time.Duration // from when the nodes of additional clusters get no CPU; 0 for never
 	alone     string
 	started   time.Duration                  // see Measurement
 	used      Usage                          // of each cluster under faults; zero if that is never known
@@ -122,6 +123,9 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 			break
 		}
 		time.Sleep(100 * time.Millisecond)
+		if now := time.Since(begun); f.starves > 0 && m.Additional() {
+			s.Observer.Progress(runner.Progress{Now: now, Starved: max(0, now-f.starves)})
+		}
 	}
 	if ctx.Err() != nil {
 		r.Reasons = []record.Reason{interrupted}
@@ -156,11 +160,11 @@ func (f *fakeTeam) do(t *testing.T) (r Result) {
 		var err error
 		r, err = Search{Setup: s, Grows: true, Smaller: true, KeepGoing: f.keepGoing, Run: f.run,
 			Starting: func(int, string) {},
-			Room: func(time.Duration, float64) Room {
+			Room: func(_ time.Duration, stalled float64) Room {
 				if f.room != nil {
 					return f.room(time.Since(begun))
 				}
-				return roomForTwo
+				return Room{CPUs: roomForTwo.CPUs, Idle: roomForTwo.Idle, Stalled: stalled}
 			}}.Do(t.Context(), t.Context())
 		require.NoError(t, errors.Join(err, r.Unwritten))
 	})
@@ -390,4 +394,11 @@ func TestASearchThatKeepsGoingGrows(t *testing.T) {
 	require.Equal(t, record.Pass, r.Report.Verdict)
 	require.Len(t, r.Clusters, 3)
 	require.Equal(t, r.Clusters[0].Dir, r.Dir)
+}
+
+func TestClustersWhoseNodesStarveAreDismissed(t *testing.T) {
+	f := &fakeTeam{starves: 10 * time.Second}
+	f.do(t)
+	require.Less(t, f.ranFor[3], 13*time.Second)
+	require.Less(t, f.ranFor[2], 13*time.Second+settleTime)
 }

@@ -266,7 +266,7 @@ func (l *loop) progress(now time.Duration) {
 	l.showHint()
 	p := Progress{
 		Now: now, OK: l.counts.ok, Fail: l.counts.fail, Info: l.counts.info, Rate: l.counts.rate(now),
-		Fault: l.injector.active(), Stalled: l.stalled(),
+		Fault: l.injector.active(), Stalled: l.stalled(), Starved: l.starvation.total(),
 	}
 	p.P50, p.P99 = l.counts.latencies()
 	if l.left > now {

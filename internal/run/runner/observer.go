@@ -72,6 +72,8 @@ type Progress struct {
 	Fault  string        `json:"fault"` // the active faults and their targets; empty if none
 	// Stalled is the total time so far in which coup got no CPU time.
 	Stalled time.Duration `json:"stalled_ns,omitempty"`
+	// Starved is the total time so far that the nodes have lost by waiting for a CPU.
+	Starved time.Duration `json:"starved_ns,omitempty"`
 	// Judged is the time up to which the history has been checked for linearizability. Violation is the first violation
 	// found, or nil.
 	Judged    time.Duration           `json:"judged_ns"`

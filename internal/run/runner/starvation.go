@@ -84,6 +84,13 @@ func (s *starvationWatch) seen() []record.Span {
 	return slices.Clone(s.spans)
 }
 
+// total returns how much the nodes have lost so far.
+func (s *starvationWatch) total() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return record.Overlap(s.spans, record.Span{To: record.Never})
+}
+
 // expected is like seen, but adds what later samples may reveal about the time until now. A failure that it confirms
 // stays confirmed.
 func (s *starvationWatch) expected(now time.Duration) []record.Span {

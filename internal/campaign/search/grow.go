@@ -21,6 +21,8 @@ const (
 	shortestAdditional = 15 * time.Second
 	// longestAdditional is the longest. The histories of a long run would multiply the memory that the checks need.
 	longestAdditional = 5 * time.Minute
+	// overloadPause is how long no cluster is added after an overload.
+	overloadPause = time.Minute
 	// startingTime bounds the sum of the start times of the clusters that are added at once.
 	startingTime = 12 * time.Second
 	// growingTime is how long new additional clusters succeed those that end. Each of them leaves a run directory.
@@ -43,6 +45,7 @@ type growth struct {
 	first   Measurement
 	until   time.Time // when their workload ends; zero unless more of them may start
 	changed time.Time // when their number last did
+	resumes time.Time // before which none may start
 }
 
 // measured starts the first additional clusters. It ignores the successors of the first cluster.
@@ -60,7 +63,8 @@ func (g *searching) measured(m Measurement) {
 		if len(g.attempts) > 1 { // the time of a search that keeps going does not begin again
 			begun = g.result.started
 		}
-		g.growth = growth{m, begun.Add(min(o.Duration, max(o.EssentialsFrom, growingTime))), g.result.started}
+		g.growth.until = begun.Add(min(o.Duration, max(o.EssentialsFrom, growingTime)))
+		g.growth.changed = g.result.started
 		g.grow(room)
 	} else if room.carries(first, first) > 0 {
 		g.note("one cluster runs alone, because " + m.Alone)
@@ -97,6 +101,7 @@ func (g *searching) adjust() {
 	case g.Now().Sub(g.growth.changed) < settleTime:
 	case len(working) > 0 && room.overloaded():
 		g.dismiss(working[len(working)/2:])
+	case g.Now().Before(g.growth.resumes):
 	case slices.ContainsFunc(working, func(a *attempt) bool { return a.usage == Usage{} }): // its cost is still unknown
 	default:
 		g.grow(room)
@@ -193,16 +198,20 @@ func (g *searching) additional(of size, length time.Duration) runner.Setup {
 	return s
 }
 
-// dismiss ends additional clusters after their current episodes, and starts no more.
+// dismiss ends additional clusters after their current episodes, and starts no more for a while.
 func (g *searching) dismiss(these []*attempt) {
 	for _, a := range these {
 		a.member.dismiss()
 		a.dismissed = true
 	}
-	g.growth.changed, g.growth.until = g.Now(), time.Time{}
+	g.growth.changed, g.growth.resumes = g.Now(), g.Now().Add(overloadPause)
 }
 
-func (g *searching) dismissAll() { g.dismiss(g.working()) }
+// dismissAll dismisses all additional clusters for good.
+func (g *searching) dismissAll() {
+	g.dismiss(g.working())
+	g.growth.until = time.Time{}
+}
 
 // note tells the user something about the search as a whole.
 func (g *searching) note(text string) { g.Setup.Observer.Note(g.attempts[0].latest().Now, text) }

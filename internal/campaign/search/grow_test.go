@@ -334,6 +334,10 @@ func TestATeamFollowsTheLoadOfTheMachine(t *testing.T) {
 	require.Len(t, shrunk.setups, 3, "a dismissed cluster must not be replaced")
 	require.Less(t, shrunk.ranFor[3], 11*time.Second)
 	require.Greater(t, shrunk.ranFor[2], 50*time.Second)
+
+	shrunk.duration, shrunk.used = 2*time.Minute, Usage{CPUs: 0.3}
+	shrunk.do(t)
+	require.Equal(t, 2*time.Minute-10*time.Second-overloadPause, shrunk.setups[4].Options.Duration)
 }
 
 func TestAdditionalClustersLastFiveMinutesAtMost(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster"
-	"coup/internal/machine"
+	"coup/internal/process"
 )
 
 // A Process is a process that runs in a node. Zombies are omitted, because they hold no ports or files.
@@ -77,7 +77,7 @@ func processesWhere(proc string, are func(dir string) bool) (all []Process, err 
 // Below returns a process and all of its descendants. For a node's init process, these are all processes of the node,
 // because it adopts orphans.
 func Below(first int) (all []Process, err error) {
-	for _, dir := range machine.Descendants(first) {
+	for _, dir := range process.Descendants(first) {
 		if all, err = appendProcess(all, dir); err != nil {
 			return nil, err
 		}

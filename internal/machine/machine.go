@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"coup/internal/process"
 )
 
 // AvailableMemory returns the bytes that programs can still get without swapping, within the limits of this
@@ -105,11 +107,8 @@ func (m *Meter) used() (ticks uint64) {
 // those that have exited, and the bytes of memory that they hold without sharing them.
 func Used(others ...int) (cpu time.Duration, memory uint64) {
 	self, _ := os.Readlink("/proc/self") // /proc may belong to another PID namespace
-	pids := []string{self}
-	for _, pid := range others {
-		pids = append(pids, strconv.Itoa(pid))
-	}
-	return used(descendants("/", pids))
+	pid, _ := strconv.Atoi(self)
+	return used(process.Descendants(append([]int{pid}, others...)...))
 }
 
 // statOf returns the status fields of the process with a directory, starting with its state.

@@ -47,19 +47,6 @@ func TestUsedIncludesExitedChildrenButNoSharedMemory(t *testing.T) {
 	require.EqualValues(t, 60*os.Getpagesize(), memory)
 }
 
-// Catches a cluster in containers that is charged for everything on the machine.
-func TestDescendantsOmitUnrelatedProcesses(t *testing.T) {
-	root := t.TempDir()
-	for pid, parent := range map[string]string{"2": "1", "3": "2", "4": "3", "5": "1", "6": "1"} {
-		write(t, root, "proc/"+pid+"/stat", pid+" (a) R "+parent)
-	}
-	var pids []string
-	for _, dir := range descendants(root, []string{"2", "3", "6"}) {
-		pids = append(pids, filepath.Base(dir))
-	}
-	require.ElementsMatch(t, []string{"2", "3", "4", "6"}, pids)
-}
-
 func TestAvailableMemoryIsWithinTheLimitOfAContainer(t *testing.T) {
 	root := t.TempDir()
 	require.Zero(t, availableMemory(root))

@@ -15,7 +15,6 @@ import (
 
 	"coup/benchmark/node"
 	"coup/host"
-	"coup/internal/machine"
 	"coup/internal/process"
 )
 
@@ -120,7 +119,7 @@ func start(command *exec.Cmd, exits chan<- error) (stop func(), err error) {
 
 // cpuTime returns how long the threads of some processes and of their descendants have run.
 func cpuTime(pids []int) (total time.Duration) {
-	for _, dir := range machine.Descendants(pids...) {
+	for _, dir := range process.Descendants(pids...) {
 		files, _ := filepath.Glob(filepath.Join(dir, "task/*/schedstat")) // the pattern is valid
 		for _, file := range files {
 			text, _ := os.ReadFile(file) // the thread may have exited

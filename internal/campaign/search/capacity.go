@@ -27,9 +27,9 @@ const (
 	maxAdditional = 15
 	// maxProjects replaces it for a Compose project, whose networks come from the daemon's pool of about thirty.
 	maxProjects = 3
-	// An additional cluster has lighterNodes nodes, and lighterRate of the rate except in a burst, unless the user or the
-	// system has chosen those. Most of an episode is spent waiting for timeouts, so more clusters gain more than more
-	// operations do.
+	// An additional cluster has lighterNodes nodes, and lighterRate of the rate except in a burst, unless the user or
+	// the system has chosen those. Most of an episode is spent waiting for timeouts, so more clusters gain more than
+	// more operations do.
 	lighterNodes = 3
 	lighterRate  = 0.25
 	// harnessNodes is what coup and its clients cost, in nodes.

@@ -228,6 +228,8 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 		return refuse("nodes", "%d is not a valid cluster size: use 1 to %d, preferably an odd number", o.Nodes, maxNodes)
 	case math.IsNaN(o.Rate) || o.Rate <= 0 || o.Rate > MaxRate:
 		return refuse("rate", "%v operations per second: it must be above 0 and at most %d", o.Rate, MaxRate)
+	case math.IsNaN(o.FullRate) || o.FullRate < 0 || o.FullRate > MaxRate:
+		return refuse("rate", "a full rate of %v operations per second: it must be from 0 to %d", o.FullRate, MaxRate)
 	case o.Concurrency < 1 || o.Concurrency > maxConcurrency:
 		return refuse("concurrency", "%d clients: it must be from 1 to %d", o.Concurrency, maxConcurrency)
 	case o.Keys < 1 || o.Keys > maxKeys:

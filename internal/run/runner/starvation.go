@@ -14,7 +14,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/footprint"
 	"coup/internal/format"
-	"coup/internal/machine"
+	"coup/internal/process"
 )
 
 const (
@@ -60,7 +60,7 @@ func processesOf(ctx context.Context, c footprint.Cluster, nodes []string) []str
 		node, _ := c.Footprint(ctx, id, false) // it may have just been removed
 		roots = append(append(roots, node.PID), node.Others...)
 	}
-	return machine.Descendants(roots...)
+	return process.Descendants(roots...)
 }
 
 // add records a loss that ended at a time.

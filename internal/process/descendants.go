@@ -1,6 +1,7 @@
-package machine
+package process
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -14,19 +15,19 @@ func Descendants(pids ...int) []string {
 	for _, pid := range pids {
 		names = append(names, strconv.Itoa(pid))
 	}
-	return descendants("/", names)
+	return descendants("/proc", names)
 }
 
-func descendants(root string, pids []string) (dirs []string) {
+func descendants(proc string, pids []string) (dirs []string) {
 	childrenOf := listedChildren
-	if _, err := os.Stat(filepath.Join(root, "proc/thread-self/children")); err != nil {
-		childrenOf = scanChildren(root)
+	if _, err := os.Stat(filepath.Join(proc, "thread-self/children")); err != nil {
+		childrenOf = scanChildren(proc)
 	}
 	seen := map[string]bool{}
 	for i := 0; i < len(pids); i++ {
 		if !seen[pids[i]] {
 			seen[pids[i]] = true
-			dir := filepath.Join(root, "proc", pids[i])
+			dir := filepath.Join(proc, pids[i])
 			dirs = append(dirs, dir)
 			pids = append(pids, childrenOf(dir)...)
 		}
@@ -38,17 +39,20 @@ func descendants(root string, pids []string) (dirs []string) {
 func listedChildren(dir string) (pids []string) {
 	threads, _ := os.ReadDir(filepath.Join(dir, "task")) // the process may have exited
 	for _, thread := range threads {
-		pids = append(pids, strings.Fields(read(dir, "task/"+thread.Name()+"/children"))...)
+		children, _ := os.ReadFile(filepath.Join(dir, "task", thread.Name(), "children"))
+		pids = append(pids, strings.Fields(string(children))...)
 	}
 	return pids
 }
 
 // scanChildren returns a replacement for listedChildren, for a kernel without CONFIG_PROC_CHILDREN.
-func scanChildren(root string) func(dir string) []string {
+func scanChildren(proc string) func(dir string) []string {
 	const parentField = 1
 	children := map[string][]string{}
-	for _, dir := range processes(root) {
-		if fields := statOf(dir); len(fields) > parentField {
+	dirs, _ := filepath.Glob(filepath.Join(proc, "[0-9]*")) // the pattern is valid
+	for _, dir := range dirs {
+		stat, _ := os.ReadFile(filepath.Join(dir, "stat")) // the process may have exited
+		if fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])); len(fields) > parentField {
 			children[fields[parentField]] = append(children[fields[parentField]], filepath.Base(dir))
 		}
 	}

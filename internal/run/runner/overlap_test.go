@@ -46,7 +46,7 @@ func (f *classedFault) Heal(context.Context) nemesis.Outcome {
 	return nemesis.Outcome{Result: nemesis.ResultHealed}
 }
 
-func process(nodes ...string) (things []nemesis.Resource) {
+func theProcesses(nodes ...string) (things []nemesis.Resource) {
 	for _, n := range nodes {
 		things = append(things, nemesis.Resource{Kind: nemesis.TheProcess, Node: n})
 	}
@@ -112,10 +112,10 @@ func fiveClasses() []*classedFault {
 	return []*classedFault{
 		{name: "cut", class: nemesis.ClassNetwork, things: []nemesis.Resource{{Kind: nemesis.TheLinks}}},
 		{name: "lose", class: nemesis.ClassNetwork, things: []nemesis.Resource{{Kind: nemesis.TheLinks}}},
-		{name: "kill", class: nemesis.ClassProcess, things: process("n1")},
-		{name: "kill-all", class: nemesis.ClassProcess, things: process("n1", "n2", "n3")},
-		{name: "disk", class: nemesis.ClassDisk, things: process("n2")},
-		{name: "clock", class: nemesis.ClassClock, things: process("n3")},
+		{name: "kill", class: nemesis.ClassProcess, things: theProcesses("n1")},
+		{name: "kill-all", class: nemesis.ClassProcess, things: theProcesses("n1", "n2", "n3")},
+		{name: "disk", class: nemesis.ClassDisk, things: theProcesses("n2")},
+		{name: "clock", class: nemesis.ClassClock, things: theProcesses("n3")},
 		{name: "grow", class: nemesis.ClassMembership, things: []nemesis.Resource{{Kind: nemesis.Newcomers}}},
 	}
 }
@@ -214,7 +214,7 @@ func TestHealingWaitsForConflictingFaults(t *testing.T) {
 
 // Catches a user's command that waits for an event, such as a partition, and thereby blocks that event.
 func TestOthersBeginWhileACommandWaits(t *testing.T) {
-	waits := &classedFault{name: "waits", class: nemesis.ClassOperator, timeout: time.Minute, things: process("n2")}
+	waits := &classedFault{name: "waits", class: nemesis.ClassOperator, timeout: time.Minute, things: theProcesses("n2")}
 	cut := fiveClasses()[0]
 	w := newFakeWorld()
 	w.slow, w.slowLane = 20*time.Second, nemesis.ClassOperator
@@ -298,22 +298,22 @@ func TestClaims(t *testing.T) {
 	c := newClaims([]string{"n1", "n2", "n3"})
 	take := func(lane string, things ...nemesis.Resource) bool { return c.acquire(lane, things) == nil }
 	seat, newcomers := nemesis.Resource{Kind: nemesis.TheMembership, Node: "n1"}, nemesis.Resource{Kind: nemesis.Newcomers}
-	require.True(t, take("disk", process("n1")...))
+	require.True(t, take("disk", theProcesses("n1")...))
 	require.True(t, take("membership", seat, newcomers))
-	require.False(t, take("process", process("n2", "n1")...))
-	require.False(t, take("clock", process("n2")...), "process waits for it")
-	require.ErrorContains(t, c.acquire("clock", process("n2")), "a fault of process is waiting for it")
+	require.False(t, take("process", theProcesses("n2", "n1")...))
+	require.False(t, take("clock", theProcesses("n2")...), "process waits for it")
+	require.ErrorContains(t, c.acquire("clock", theProcesses("n2")), "a fault of process is waiting for it")
 	require.True(t, take("network", nemesis.Resource{Kind: nemesis.TheLinks}))
 	c.release("disk")
-	require.False(t, take("disk", process("n1")...), "process was before it")
-	require.True(t, take("process", process("n2", "n1")...))
-	require.False(t, take("disk", process("n6")...), "n6 is a newcomer")
+	require.False(t, take("disk", theProcesses("n1")...), "process was before it")
+	require.True(t, take("process", theProcesses("n2", "n1")...))
+	require.False(t, take("disk", theProcesses("n6")...), "n6 is a newcomer")
 	c.giveUp("disk")
 	c.release("process")
-	require.True(t, take("clock", process("n2")...))
+	require.True(t, take("clock", theProcesses("n2")...))
 	require.False(t, take("other", nemesis.Resource{Kind: nemesis.Everything}))
 	c.giveUp("other")
-	require.True(t, take("process", process("n3")...))
+	require.True(t, take("process", theProcesses("n3")...))
 }
 
 // Catches an action that waits for one in another lane, and two concurrent actions in the same lane.

@@ -59,7 +59,7 @@ type Plan struct {
 	// Mix is "full" (the default) or "basic", as for the flag --mix.
 	Mix string
 	// Faults lists the faults to inject, as for the flag --faults, or is "none". By default an adaptive schedule chooses
-	// among all faults that the environment supports.
+	// among all faults that the environment supports. A script's file may have further settings; see [Regressions].
 	Faults string
 	// Nodes is the size of the cluster. The default is 3.
 	Nodes int
@@ -203,7 +203,7 @@ func (p Plan) run(ctx context.Context) outcome {
 	defer at.leave()
 	done := p.runAt(ctx, at)
 	// Without DiskHelper, a plan with containers does not ask for power loss.
-	if p.Unsynced == "" && len(p.Containers) == 0 && done.Scope != nil &&
+	if p.Unsynced == "" && len(p.Containers) == 0 && done.Scope != nil && !p.regressionKeepsUnsynced() &&
 		slices.Contains(done.Scope.Notes, runner.NoteUnsyncedKept) {
 		done.Untested = fmt.Sprintf("power loss was not tested, because a killed node loses no data on this machine: %v. "+
 			`To accept that, set Unsynced: "kept" in the plan`, cluster.PowerLossPossible(at.dryRun(ctx, 1, p.System)))
@@ -249,6 +249,18 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	o.Seed, o.Mix = p.Seed, cmp.Or(p.Mix, runner.FullMix)
 	o.Results = cmp.Or(p.Results, defaultResults())
 	o.Repeat = fmt.Sprintf("go test, with Seed: %d in the plan", o.Seed)
+	if !slices.Contains([]string{"", "lost", "kept", cluster.Ext4, cluster.XFS, "posix"}, p.Unsynced) {
+		return none, fmt.Errorf("plan: Unsynced %q: use lost, kept, ext4, xfs or posix", p.Unsynced)
+	}
+	o.LoseUnsynced, o.PosixNames = p.Unsynced != "kept", p.Unsynced == "posix"
+	if p.Unsynced == cluster.Ext4 || p.Unsynced == cluster.XFS {
+		o.FileSystem = p.Unsynced
+	}
+	given := plan.Chosen{Duration: p.Duration > 0, Rate: p.Rate > 0,
+		PowerLoss: p.DiskHelper || p.Unsynced != "" && o.LoseUnsynced}
+	if err := p.useRegression(&o, &given); err != nil {
+		return none, err
+	}
 	if o.Binary, err = at.program(ctx, ""); err != nil {
 		return none, err
 	}
@@ -260,21 +272,14 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	if err != nil {
 		return none, err
 	}
-	if !slices.Contains([]string{"", "lost", "kept", cluster.Ext4, cluster.XFS, "posix"}, p.Unsynced) {
-		return none, fmt.Errorf("plan: Unsynced %q: use lost, kept, ext4, xfs or posix", p.Unsynced)
-	}
-	o.LoseUnsynced, o.PosixNames = p.Unsynced != "kept", p.Unsynced == "posix"
-	if p.Unsynced == cluster.Ext4 || p.Unsynced == cluster.XFS {
-		o.FileSystem = p.Unsynced
-	}
 	planned, err := plan.Make(plan.Request{
 		Options: o, System: p.System, Cluster: at.dryRun(ctx, o.Nodes, p.System), Selection: chosen,
-		DefaultDuration: defaultDuration,
-		Chosen: plan.Chosen{Duration: p.Duration > 0, Rate: p.Rate > 0,
-			PowerLoss: p.DiskHelper || p.Unsynced != "" && o.LoseUnsynced},
+		DefaultDuration: defaultDuration, Chosen: given,
 	})
 	if power, is := errors.AsType[*plan.PowerLossError](err); is && p.DiskHelper {
 		return none, fmt.Errorf("plan: DiskHelper: %w", power.Cause)
+	} else if is && p.Unsynced == "" {
+		return none, fmt.Errorf("%s needs a power loss, but a killed node loses no data here: %w", p.Faults, power.Cause)
 	} else if is {
 		return none, fmt.Errorf("plan: Unsynced %q is not possible here, because a killed node loses no data: %w",
 			p.Unsynced, power.Cause)

@@ -66,7 +66,7 @@ type Scope struct {
 	LogBounds         bool `json:"log_bounds,omitempty"`
 	// Notes are complete sentences about waived requirements and anything else that limits the verdict.
 	Notes []string `json:"notes,omitempty"`
-	// NoteKinds classifies some of the notes, as "schedule", "detail", "weakness", "advice" or "warning".
+	// NoteKinds classifies some of the notes, as "schedule", "detail", "weakness", "advice", "regression" or "warning".
 	NoteKinds map[string]string `json:"note_kinds,omitempty"`
 	// Excuses lists the excuses that the verdict applied, and ExcuseCounts counts them by rule. A verdict that combines
 	// several runs counts them all, but lists only the first 50 of each rule.
@@ -104,7 +104,9 @@ const (
 	NoteDetail   = "detail"   // it adds to the inventory of what was tested, and limits nothing
 	NoteWeakness = "weakness" // a weakness of the system that is no failure
 	NoteAdvice   = "advice"   // it says what to add to the description of the system, so that coup can test more
-	noteWarning  = "warning"  // it may explain a failure, as a limit of coup or an ignored declaration can
+	// NoteRegression names the failure that a regression test looks for.
+	NoteRegression = "regression"
+	noteWarning    = "warning" // it may explain a failure, as a limit of coup or an ignored declaration can
 )
 
 // AddNotes is like s.Note for sentences of one kind.

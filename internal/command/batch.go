@@ -47,8 +47,9 @@ request), nightly, soak (for days) and campaign (for real products). To write yo
 the output of --print.
 
 The batch first replays the open and known failures of the results directory, to notice fixes. It
-then runs every cell, and minimizes new failures if time remains. The exit code is that of the most
-severe verdict, apart from failures that are listed as known.`,
+then runs every cell, and minimizes new failures if time remains. A profile file also gets a cell for
+each script in the directory coup-regressions. The exit code is that of the most severe verdict, apart
+from failures that are listed as known.`,
 		Example: `  coup batch --profile pr
   coup batch --profile nightly --budget 30m
   coup batch --profile nightly --print > mine.toml`,
@@ -102,6 +103,14 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 	if err := f.app.checkCells(cmd.Context(), profile.Cells); err != nil {
 		return cli.Usagef("--profile: %s: %w", f.profile, err)
 	}
+	regressions, err := profile.RegressionCells()
+	if err == nil {
+		err = f.app.checkCells(cmd.Context(), regressions)
+	}
+	if err != nil {
+		return cli.Usagef("regression tests: %w", err)
+	}
+	profile.Cells = slices.Concat(regressions, profile.Cells)
 	for _, warning := range profile.Warnings() {
 		cli.Warnf("warning: %s", warning)
 	}
@@ -147,6 +156,9 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 		}
 		t.Printf("  %8s  %s  %s\n", time.Since(begun).Round(time.Second),
 			t.Paint(terminal.VerdictColor(string(r.Verdict)), fmt.Sprintf("%-12s", r.Verdict)), r.Name)
+		if r.Sought != "" {
+			t.Printf("%26s%s\n", "", t.Hanging(format.Readable(r.Sought), 26))
+		}
 	}
 	b.OnReplay = func(r batch.Replay) {
 		t.Printf("  %8s  %-12s  %s\n", "replay", r.Outcome, columns.Shorten(format.Readable(r.Title), 100))

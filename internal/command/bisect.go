@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"runtime"
 	"strings"
 	"time"
@@ -23,6 +22,8 @@ import (
 	"coup/internal/command/terminal"
 	"coup/internal/command/testbed"
 	"coup/internal/format"
+	"coup/internal/results/answers"
+	"coup/internal/results/report"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
@@ -54,8 +55,8 @@ func (b *bisection) command() *cobra.Command {
 		Short: "Minimize the faults of a failed run",
 		Long: `Find the fewest and simplest faults that still cause a run's failure. coup starts from the suspects,
 and tries several clusters at once. It prints the steps that remain, how often they failed, and a
-command that repeats them. If you interrupt it, it prints the best result so far. RUN is a run
-directory, and defaults to the latest run.
+command that repeats them. If a script can express them, it writes that as a regression test. If you
+interrupt it, it prints the best result so far. RUN is a run directory, and defaults to the latest run.
 
 Exit codes: 0 steps were found or the run had not failed, 2 the failure could not be reproduced,
 254 usage error, 255 the runs could not be completed.`,
@@ -102,6 +103,7 @@ func (b *bisection) run(cmd *cobra.Command, args []string) (err error) {
 		s := bisect.Summarize(*target, recorded, r, b.own)
 		if r.Reproduced {
 			s.Run, s.Repeat = terminal.RelativePath(r.Dir), b.again(r.Dir, b.Options.Environment)
+			s.AddScript(r, b.systemName())
 			_ = s.Save(b.Dir) // the recorded run may be read-only, and the result is printed in any case
 		}
 		return s
@@ -223,16 +225,37 @@ func (b *bisection) finish(t *terminal.Terminal, s bisect.Summary, cutShort erro
 		return cmp.Or(err, error(cli.ExitCode(record.Inconclusive.ExitCode())))
 	}
 	t.Printf("\n%s", s.Text())
-	if s.Script != "" {
-		t.Printf("  %-7s %s: keep it as a regression test, for --faults script=FILE\n", "script",
-			terminal.RelativePath(filepath.Join(b.Dir, bisect.ScriptFile)))
-	}
 	t.Printf("  %-7s %s report %s --bug-report DIRECTORY\n", "share", b.app.program,
 		format.Quote(terminal.RelativePath(b.Dir)))
+	if s.Script != "" {
+		b.printKeep(t, s)
+	}
 	if b.output != "" {
 		err = errors.Join(err, os.WriteFile(b.output, []byte(s.Text()), 0o644))
 	}
 	return err
+}
+
+// systemName returns the name of the system under test, or "" for a Go test.
+func (b *bisection) systemName() string {
+	if b.System == nil {
+		return ""
+	}
+	return b.System.Name()
+}
+
+// printKeep says how to make the script a regression test, and adds it to the reports of the recorded run.
+func (b *bisection) printKeep(t *terminal.Terminal, s bisect.Summary) {
+	saved := answers.MinimizedOf(b.Dir, checker.Failure{Signature: s.Signature})
+	if saved.Script == "" { // the recorded run is read-only
+		t.Printf("\nTo keep the script as a regression test, save it in your project as %s.\n", s.KeepAs)
+		return
+	}
+	t.Printf("\nTo keep the script as a regression test, run this in your project, and commit the file:\n  %s\n",
+		saved.KeepCommand())
+	if err := report.Refresh(b.Dir); err != nil {
+		cli.Warnf("warning: the run's report does not show the script: %v", err)
+	}
 }
 
 // describeTrial formats the result of one run as a line. powerLoss is the setting of the recorded run.

@@ -23,6 +23,9 @@ import (
 // parse turns the flags into options, and does the validation that does not depend on the environment.
 func (f *runFlags) parse(cmd *cobra.Command) (err error) {
 	o := &f.Options
+	if err := f.useRegression(cmd); err != nil {
+		return cli.Usagef("--faults: %w", err)
+	}
 	if err := f.app.checkBatchedEndpoints(); err != nil {
 		return cli.Usage(err)
 	}

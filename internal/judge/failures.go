@@ -53,6 +53,7 @@ func confirm(dir string, failures []checker.Failure, known []checker.KnownFailur
 		Signature            string
 		Reproduced, Finished bool
 		Faults               []struct{ ID int }
+		Merged               []int
 	}
 	err := rundir.ReadBounded(filepath.Join(dir, rundir.FileMinimized), "faults", rundir.MaxSteps,
 		migrate.Minimized(dir).Into(&minimized))
@@ -62,6 +63,9 @@ func confirm(dir string, failures []checker.Failure, known []checker.KnownFailur
 	var kept []int
 	for _, f := range minimized.Faults {
 		kept = append(kept, f.ID)
+	}
+	if minimized.Merged != nil {
+		kept = minimized.Merged
 	}
 	for i, f := range failures {
 		if failure.HasSignature(f, minimized.Signature) {

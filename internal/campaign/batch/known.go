@@ -128,7 +128,7 @@ func (r Result) known() string {
 	case r.Listed != nil:
 		return "known: " + strings.Join(r.Listed, ", ")
 	case r.Expect == "":
-		return ""
+		return r.Sought
 	case r.AsExpected():
 		return "known: " + r.Link
 	case r.Verdict == record.Pass:

@@ -89,6 +89,9 @@ func (b Batch) minimize(stopCtx, killCtx context.Context, r *Report, record *fai
 		child, err := command.Run(stopCtx, killCtx)
 		if err == nil && child.Decode(&found) == nil && found.Reproduced {
 			steps = strings.TrimSpace(found.Steps())
+			if found.KeepAs != "" {
+				steps += "\nTo keep the script as a regression test, save it as " + found.KeepAs + "."
+			}
 		}
 	} else if p.Command[0] == "sweep" && c.simulated() {
 		steps = b.shrink(stopCtx, killCtx, c, p.Command, bounded, budget)
@@ -96,11 +99,7 @@ func (b Batch) minimize(stopCtx, killCtx context.Context, r *Report, record *fai
 	b.update(r, func(record *failurerecord.Record) {
 		if now := record.Entry(e.ID); now != nil && now.Reproducer.Dir == e.Reproducer.Dir && stopCtx.Err() == nil {
 			if record.Minimized(now, found.Run, steps); found.Finished && now.Reproducer.Dir != e.Reproducer.Dir {
-				var kept []int
-				for _, step := range found.Faults {
-					kept = append(kept, step.ID)
-				}
-				now.Confirm(kept)
+				now.Confirm(found.Kept())
 			}
 		}
 	})

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"coup/checker"
+	"coup/internal/campaign/regression"
 	"coup/internal/judge/failure"
 	"coup/internal/plaintext"
 	"coup/internal/results/failurerecord"
@@ -32,6 +33,8 @@ type Profile struct {
 	Budget time.Duration // for all cells together, checking included
 	Disk   int64         // maximum bytes for the records of cells
 	Cells  []Cell
+	// Regressions is the directory of the regression tests that the batch plays too. It is empty if it plays none.
+	Regressions string
 	Adaptation
 
 	ignored []string // a warning for each part of it that has no effect
@@ -45,6 +48,8 @@ type Cell struct {
 	Again   bool     `json:"again,omitempty"`   // it repeats one seed that failed
 	// Missing says what must be installed before the cell can run. Such a cell is skipped, and does not count as passed.
 	Missing string `json:"missing,omitempty"`
+	// Sought says which failure the cell looks for, if it plays a regression test.
+	Sought string `json:"sought,omitempty"`
 	Known
 
 	Least time.Duration `json:"-"` // minimum duration; 0 if unknown
@@ -101,11 +106,15 @@ func Text(name string) ([]byte, error) {
 // cell per combination.
 func Read(name string, text []byte) (p Profile, err error) {
 	var file struct {
-		Budget    string                 `toml:"budget"`
-		Disk      string                 `toml:"disk"`
-		Cells     []map[string]any       `toml:"cells"`
-		Known     []checker.KnownFailure `toml:"known_failures"`
-		KnownBugs bool                   `toml:"known_bugs"`
+		Budget      string                 `toml:"budget"`
+		Disk        string                 `toml:"disk"`
+		Cells       []map[string]any       `toml:"cells"`
+		Known       []checker.KnownFailure `toml:"known_failures"`
+		KnownBugs   bool                   `toml:"known_bugs"`
+		Regressions string                 `toml:"regressions"`
+	}
+	if !slices.Contains(Names(), name) { // a built-in profile means the same in every directory
+		file.Regressions = regression.Directory
 	}
 	if err := plaintext.DecodeTOML(text, &file); err != nil {
 		return p, fmt.Errorf("%s: %w", name, err)
@@ -114,6 +123,7 @@ func Read(name string, text []byte) (p Profile, err error) {
 		return p, fmt.Errorf("%s: %w", name, err)
 	}
 	p.Name = name
+	p.Regressions = file.Regressions
 	for _, warning := range plaintext.RepeatedKeys(text, reflect.TypeOf(file)) {
 		p.ignored = append(p.ignored, name+": "+warning)
 	}

@@ -2,8 +2,9 @@
 // Its delta debugging algorithm, [Reduce], minimizes scenarios.
 //
 // The search replays each candidate in a cluster of its own. It tries ever larger sets around the suspects until one
-// fails. It then removes faults as in delta debugging, removes crash point hits, and tries simpler faults. A lost write
-// and a stale value count as the same failure, because one bug can cause both.
+// fails. It then removes faults as in delta debugging, removes crash point hits, and tries simpler faults. Finally, it
+// merges what remains into one script, and removes single steps. A lost write and a stale value count as the same
+// failure, because one bug can cause both.
 package bisect
 
 import (
@@ -17,7 +18,9 @@ import (
 	"coup/checker"
 	"coup/internal/campaign/replay"
 	"coup/internal/judge/recurrence"
+	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/script"
 )
 
 // A Search runs candidates, several at a time, and keeps the smallest that fails. Until one has failed it tries
@@ -37,6 +40,8 @@ type Search struct {
 	Jobs  int // concurrent runs, at least 1
 	// AtEnd means that only the final reads showed the failure, so that one round may be as good as many.
 	AtEnd bool
+	// CanPlay reports whether the cluster supports a script. If it is nil, faults are not merged into one.
+	CanPlay func(script.Script) bool
 
 	// Run plays a candidate, and repeats it in the same cluster until it fails or the time is over. It is called from
 	// several goroutines. An error ends the search.
@@ -45,9 +50,9 @@ type Search struct {
 	Tested func(c Candidate, o Outcome, best Result)
 
 	best     Result
-	slowest  time.Duration // the longest that the best candidate has taken to fail
 	tallies  map[string]*tally
-	problems int // runs in a row without a result
+	passed   []Candidate // one for each run of a single script that did not fail
+	problems int         // runs in a row without a result
 }
 
 // An Outcome is the result of one run of a candidate.
@@ -72,12 +77,15 @@ type Deviation struct {
 type Result struct {
 	Reproduced bool // some candidate failed; if not, only Runs and Deviations are set
 	Smallest   Candidate
+	Exact      bool   // as in Search
 	Finished   bool   // the search was not cut short
 	Failed     int    // how many runs of Smallest failed
 	Tries      int    // all runs of Smallest
 	Rounds     int    // the fewest rounds in which it failed
 	Dir        string // the directory of that run
 	Runs       int    // all runs of the search
+	// Slowest is the longest that Smallest has taken to fail.
+	Slowest    time.Duration
 	Deviations []Deviation
 	// Statements are those of Search.Statements that Smallest uses. It is nil if there were none to reduce.
 	Statements []string
@@ -95,6 +103,8 @@ const (
 	// smallEnough is the size of a result that a person can follow. Beyond it, more runs are better spent on reducing
 	// the result than on finishing early.
 	smallEnough = 3
+	// shortScript replaces it for a script, which has several steps for each fault.
+	shortScript = 8
 	// firstRepeat is how long a guess is repeated in its first run: a few rounds of a typical episode. Each further run
 	// doubles it, for failures that are rare.
 	firstRepeat = 12 * time.Second
@@ -122,7 +132,7 @@ type trial struct {
 
 // Find searches until no candidate is left or ctx is done. Even with an error, the result is the best so far.
 func (s *Search) Find(ctx context.Context) (Result, error) {
-	s.best, s.slowest, s.tallies, s.problems = Result{}, 0, map[string]*tally{}, 0
+	s.best, s.tallies, s.passed, s.problems = Result{}, map[string]*tally{}, nil, 0
 	var running []*trial
 	var failure error
 	ended := make(chan *trial)
@@ -184,14 +194,12 @@ func (s *Search) runs(c Candidate) int {
 func (s *Search) next() (next Candidate, ok bool) {
 	candidates, limit := s.guesses(), s.Tries
 	if s.best.Reproduced {
-		if candidates = s.reductions(s.best.Smallest); s.Quick && s.best.Smallest.Size() <= smallEnough {
-			limit = 1
-		}
+		candidates = s.reductions(s.best.Smallest)
 	} else if t := s.tally(candidates[0]); s.Jobs > 1 && t.running == 0 && t.finished < limit {
 		return candidates[0], true // a rare failure is more likely than a wrong suspect, so one job stays with it
 	}
 	for _, c := range candidates {
-		if runs := s.runs(c); runs < limit {
+		if runs := s.runs(c) + s.passesOfLonger(c); runs < min(limit, s.triesOf(c)) {
 			next, ok, limit = c, true, runs
 		}
 	}
@@ -199,6 +207,16 @@ func (s *Search) next() (next Candidate, ok bool) {
 		return s.best.Smallest, s.runs(s.best.Smallest) < s.Tries
 	}
 	return next, ok
+}
+
+// triesOf returns the most runs of a candidate other than the best.
+func (s *Search) triesOf(c Candidate) int {
+	best := s.best.Smallest
+	small := best.Size() <= smallEnough || best.isScript() && best.Size() <= shortScript
+	if s.Quick && s.best.Reproduced && small && (best.isScript() || !c.isScript()) { // a merge is worth all tries
+		return 1
+	}
+	return s.Tries
 }
 
 // useful reports whether a run of c can still change the result.
@@ -220,6 +238,11 @@ func (s *Search) start(ctx context.Context, c Candidate, ended chan<- *trial) *t
 
 // repeatTime returns how long to repeat a candidate that has had the given number of runs.
 func (s *Search) repeatTime(c Candidate, runs int) time.Duration {
+	// The best script, and a merge that has passed once, get as much time as their file would.
+	best := s.best.Smallest
+	if s.best.Reproduced && c.isScript() && (c.key() == best.key() || !best.isScript() && runs > 0) {
+		return testDuration(s.best.Slowest) - runner.Defaults().WarmUp
+	}
 	if s.AtEnd && (s.best.Rounds == 1 || !s.best.Reproduced && runs == 0) {
 		return 0
 	}
@@ -233,14 +256,14 @@ func (s *Search) repeatTime(c Candidate, runs int) time.Duration {
 	// A candidate with fewer faults goes through its rounds sooner.
 	factor := patienceFactor * float64(c.Size()) / float64(max(s.best.Smallest.Size(), 1))
 	switch {
-	case c.key() == s.best.Smallest.key():
+	case c.key() == s.best.Smallest.key(), c.isScript() && !s.best.Smallest.isScript():
 		factor = patienceFactor
 	case c.Size() == 0: // its pass confirms that a fault is the cause
-		return max(minRepeat, recurrence.WithMargin(s.slowest))
+		return max(minRepeat, recurrence.WithMargin(s.best.Slowest))
 	case c.Size() == s.best.Smallest.Size():
 		factor = simplifyFactor
 	}
-	return max(minRepeat, time.Duration(factor*float64(s.slowest)))
+	return max(minRepeat, time.Duration(factor*float64(s.best.Slowest)))
 }
 
 // count adds a finished run to the result. A run that was cut short counts only if it failed.
@@ -271,18 +294,21 @@ func (s *Search) count(t *trial, cutShort bool) error {
 	counts.finished++
 	s.problems = 0
 	s.best.Runs++
+	if !o.Failed && t.isScript() {
+		s.passed = append(s.passed, t.Candidate)
+	}
 	switch best := &s.best; {
 	case o.Failed && (!best.Reproduced || s.better(t.Candidate, best.Smallest)):
-		discard, s.slowest = best.Dir, o.After
+		discard = best.Dir
 		*best = Result{Reproduced: true, Smallest: t.Candidate, Failed: 1, Tries: counts.finished - counts.problems,
-			Rounds: o.Rounds, Dir: o.Dir, Runs: best.Runs, Deviations: best.Deviations}
+			Exact: s.Exact, Rounds: o.Rounds, Slowest: o.After, Dir: o.Dir, Runs: best.Runs, Deviations: best.Deviations}
 		if len(s.Statements) > 0 {
 			best.Statements = append([]string{}, nemesis.Without(s.Statements, t.Omit...)...)
 		}
 	case best.Reproduced && t.key() == best.Smallest.key():
 		if best.Tries++; o.Failed {
 			best.Failed++
-			s.slowest = max(s.slowest, o.After)
+			best.Slowest = max(best.Slowest, o.After)
 		}
 		if o.Failed && o.Rounds < best.Rounds {
 			discard, best.Dir, best.Rounds = best.Dir, o.Dir, o.Rounds

@@ -16,6 +16,9 @@ type Candidate struct {
 	Omit      []string          `json:"omit,omitempty"` // the kinds of statements that it does without
 
 	simplified int // how many simplifications led to it
+	// merged has the IDs of the recorded faults that its only script stands for. It is nil unless it has merged them.
+	merged  []int
+	padding int // the steps that merging has added, which do not make it a worse result
 }
 
 // Size returns the number of faults. Each crash point hit and each step of a script counts as one.
@@ -29,8 +32,8 @@ func (c Candidate) Size() (size int) {
 // better reports whether c would be a better result than other. Of two with the same size, the one with the first
 // suspect explains the recorded run, whereas the other may only show that there are several ways to such a failure.
 func (s *Search) better(c, other Candidate) bool {
-	return cmp.Or(cmp.Compare(c.Size(), other.Size()), len(s.firstSuspect(other))-len(s.firstSuspect(c)),
-		cmp.Compare(other.simplified, c.simplified)) < 0
+	return cmp.Or(cmp.Compare(c.Size()-c.padding, other.Size()-other.padding),
+		len(s.firstSuspect(other))-len(s.firstSuspect(c)), cmp.Compare(other.simplified, c.simplified)) < 0
 }
 
 // key identifies the runs that are alike.
@@ -115,14 +118,15 @@ func (s *Search) reductions(best Candidate) (all []Candidate) {
 		all = slices.Concat(withoutIdleTime(best), fewerHits(best, s.First.Points), all,
 			s.simplifications(best), s.omissions(best))
 	}
-	all = append(all, shorterScripts(best)...)
+	all = slices.Concat(all, s.merges(best), shorterScripts(best))
 	return slices.DeleteFunc(all, func(c Candidate) bool { return !s.better(c, best) })
 }
 
 // withoutIdleTime returns the candidate that does not wait between episodes, if c does.
 func withoutIdleTime(c Candidate) []Candidate {
-	busy := Candidate{Faults: replay.WithoutIdleTime(c.Faults), PowerLoss: c.PowerLoss, Omit: c.Omit,
-		simplified: c.simplified + 1}
+	busy := c
+	busy.Faults = replay.WithoutIdleTime(c.Faults)
+	busy.simplified++
 	if busy.key() == c.key() {
 		return nil
 	}

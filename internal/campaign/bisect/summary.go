@@ -2,6 +2,7 @@ package bisect
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -37,8 +38,11 @@ type Summary struct {
 	Runs      int           `json:"runs"`       // all runs of the search
 	Run       string        `json:"run,omitempty"`
 	Repeat    string        `json:"repeat,omitempty"` // the command that replays Run
-	// Script is the text of a script file that causes the failure. It is empty unless Faults only play a script.
+	// Script is the text of a regression test for the failure. It is empty unless Faults are the steps of a script.
 	Script string `json:"script,omitempty"`
+	KeepAs string `json:"keep_as,omitempty"` // where that file belongs in the user's project
+	// Merged has the IDs of the recorded faults, if the search has merged them into the script.
+	Merged []int `json:"merged,omitempty"`
 	// Deviations are not stored with the run, because they say nothing about its failure.
 	Deviations []Deviation `json:"deviations,omitempty"`
 	// Statements are the optional kinds of SQL statements that Run uses. It is nil for other workloads.
@@ -52,17 +56,29 @@ func Summarize(f checker.Failure, recorded Candidate, r Result, own []nemesis.Fa
 		Faults: replay.Steps(r.Smallest.Faults, own, r.Smallest.PowerLoss), Failed: r.Failed, Tries: r.Tries,
 		Rounds: r.Rounds, PowerLoss: r.Smallest.PowerLoss, Suspects: replay.SuspectIDs(f), Finished: r.Finished,
 		PlainKill: r.Reproduced && recorded.PowerLoss && !r.Smallest.PowerLoss, Runs: r.Runs, Run: r.Dir,
-		Deviations: r.Deviations, Statements: r.Statements, Script: scriptFile(f.Title, f.Signature, r.Smallest)}
-	var kept []int
+		Deviations: r.Deviations, Statements: r.Statements}
+	if len(s.Faults) > 0 {
+		s.Merged = r.Smallest.merged
+	}
 	for i, step := range s.Faults {
-		kept = append(kept, step.ID)
 		at := slices.IndexFunc(recorded.Faults, func(p nemesis.Planned) bool { return p.ID == step.ID })
-		if at >= 0 && recorded.Faults[at].Fault != step.Fault {
+		if at >= 0 && recorded.Faults[at].Fault != step.Fault && s.Merged == nil {
 			s.Faults[i].Replaces = recorded.Faults[at].Fault
 		}
 	}
-	s.Confirmed = s.Finished && len(f.Suspects) > 0 && failure.Explains(f.Suspects[0], kept)
+	s.Confirmed = s.Finished && len(f.Suspects) > 0 && failure.Explains(f.Suspects[0], s.Kept())
 	return s
+}
+
+// Kept returns the IDs of the recorded faults that remain.
+func (s Summary) Kept() (ids []int) {
+	if s.Merged != nil {
+		return s.Merged
+	}
+	for _, step := range s.Faults {
+		ids = append(ids, step.ID)
+	}
+	return ids
 }
 
 // Text returns the summary of a failure that was reproduced, for the terminal.
@@ -72,6 +88,31 @@ func (s Summary) Text() string {
 
 // Steps is like Text, without the run and the command.
 func (s Summary) Steps() string {
+	var b strings.Builder
+	if s.Script != "" {
+		fmt.Fprintf(&b, "A script of %s, which failed in %d of %s:\n\n", format.Of(len(s.Faults), "step"), s.Failed,
+			format.Of(s.Tries, "run"))
+		for line := range strings.Lines(s.Script) {
+			fmt.Fprintf(&b, "  %s\n", format.Readable(strings.TrimSpace(line)))
+		}
+		b.WriteString("\n")
+	} else {
+		b.WriteString(s.list())
+	}
+	for _, remark := range s.Remarks() {
+		b.WriteString(remark + "\n")
+	}
+	if s.Confirmed {
+		b.WriteString("This confirms the first suspect.\n")
+	}
+	if !s.Finished {
+		b.WriteString("The search was cut short, so fewer faults may suffice.\n")
+	}
+	return b.String()
+}
+
+// list returns the numbered faults.
+func (s Summary) list() string {
 	var b strings.Builder
 	if len(s.Faults) == 0 {
 		fmt.Fprintf(&b, "It fails without any fault, in %d of %s.\n", s.Failed, format.Of(s.Tries, "run"))
@@ -85,15 +126,6 @@ func (s Summary) Steps() string {
 			name += ", instead of " + step.Replaces
 		}
 		fmt.Fprintf(&b, "  %d. %s [%s]\n", i+1, format.Readable(step.Text), format.Readable(name))
-	}
-	for _, remark := range s.Remarks() {
-		b.WriteString(remark + "\n")
-	}
-	if s.Confirmed {
-		b.WriteString("This confirms the first suspect.\n")
-	}
-	if !s.Finished {
-		b.WriteString("The search was cut short, so fewer faults may suffice.\n")
 	}
 	return b.String()
 }
@@ -120,14 +152,10 @@ func (s Summary) Remarks() (remarks []string) {
 // directory.
 const summaryFile = rundir.FileMinimized
 
-// ScriptFile holds [Summary.Script] beside it.
-const ScriptFile = "minimized.script"
-
-// Save stores the summary with the run that was minimized, unless an earlier search has a better result: fewer
-// faults, or as many from a search that finished.
+// Save stores the summary with the run that was minimized, unless an earlier search has a better result. That is
+// a script, or else fewer faults, or as many from a search that finished.
 func (s Summary) Save(dir string) error {
-	if old, err := LoadSummary(dir); err == nil && old.Signature == s.Signature &&
-		(len(old.Faults) < len(s.Faults) || len(old.Faults) == len(s.Faults) && old.Finished && !s.Finished) {
+	if old, err := LoadSummary(dir); err == nil && old.Signature == s.Signature && old.better(s) {
 		return nil
 	}
 	run, err := filepath.Abs(s.Run)
@@ -135,10 +163,23 @@ func (s Summary) Save(dir string) error {
 		return err
 	}
 	s.Run, s.Deviations = report.Within(dir, run), nil
-	if err := rundir.WriteJSON(filepath.Join(dir, summaryFile), s); err != nil || s.Script == "" {
+	if err := rundir.WriteJSON(filepath.Join(dir, summaryFile), s); err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(dir, ScriptFile), []byte(s.Script), 0o644)
+	if s.Script == "" { // an earlier one would be for another failure
+		return os.RemoveAll(filepath.Join(dir, rundir.FileScript))
+	}
+	return rundir.WriteWhole(filepath.Join(dir, rundir.FileScript), func(w io.Writer) error {
+		_, err := io.WriteString(w, s.Script)
+		return err
+	})
+}
+
+func (s Summary) better(other Summary) bool {
+	if (s.Script == "") != (other.Script == "") && len(s.Faults) > 0 && len(other.Faults) > 0 {
+		return s.Script != ""
+	}
+	return len(s.Faults) < len(other.Faults) || len(s.Faults) == len(other.Faults) && s.Finished && !other.Finished
 }
 
 // LoadSummary returns the summary that was saved with a run. The error matches fs.ErrNotExist if there is none.

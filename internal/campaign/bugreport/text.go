@@ -13,6 +13,8 @@ import (
 	"coup/checker/model"
 	"coup/checker/record"
 	"coup/checker/txn"
+	"coup/internal/campaign/bisect"
+	"coup/internal/campaign/replay"
 	"coup/internal/format"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/rules"
@@ -167,8 +169,14 @@ func (r *Report) reproduction(p *page) {
 	p.heading("Steps to reproduce")
 	p.printf("Start the cluster on empty disks, and keep %s running with about %.0f operations per second in all: %s.\n\n",
 		format.Of(o.Concurrency, "client"), o.Rate, r.workload())
-	for i, step := range r.steps {
-		p.printf("%d. %s\n", i+1, step.Text)
+	if m := r.minimized; m != nil && m.Script != "" {
+		p.printf("Then take these steps, and undo what they leave in place. %sSaved as a file, they are a test for "+
+			"`coup run --faults script=FILE`.\n\n", explainCrash(*m))
+		p.code(strings.Split(strings.TrimSpace(m.Script), "\n")...)
+	} else {
+		for i, step := range r.steps {
+			p.printf("%d. %s\n", i+1, step.Text)
+		}
 	}
 	switch {
 	case len(r.steps) == 0:
@@ -183,6 +191,17 @@ func (r *Report) reproduction(p *page) {
 	}
 	p.printf("\nThe failure was found with this command:\n\n")
 	p.code(r.command)
+}
+
+// explainCrash returns a sentence on what the crashes of a script are, or "" if it has none.
+func explainCrash(m bisect.Summary) string {
+	switch {
+	case !slices.ContainsFunc(m.Faults, func(s replay.Step) bool { return strings.Contains(s.Text, "crash ") }):
+		return ""
+	case m.PowerLoss:
+		return "A crash is a SIGKILL that discards unsynced data, as a power loss does. "
+	}
+	return "A crash is a SIGKILL. "
 }
 
 func isCrash(f checker.Failure) bool { return failure.IsCrash(f) }

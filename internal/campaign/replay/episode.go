@@ -20,6 +20,12 @@ func AtFirstStart(p nemesis.Planned) bool {
 	return p.CrashHits != nil && p.CrashHits.Install.AtFirstStart()
 }
 
+// IsScript reports whether an entry belongs to the fault that plays a user's script, and has its steps.
+func IsScript(p nemesis.Planned) bool {
+	fault, _ := nemesis.Find(p.Fault)
+	return fault.Script() != nil && p.Script != ""
+}
+
 // Episodes splits a schedule into groups of faults between which the cluster had no time to recover: a fault, its
 // follow-ups, and the faults that overlap them.
 func Episodes(faults []nemesis.Planned) (episodes [][]nemesis.Planned) {

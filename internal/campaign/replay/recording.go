@@ -72,6 +72,7 @@ func Load(dir string) (*Recording, error) {
 		r.minimized = o.Repeated
 	}
 	o.Reproduce, o.Repeated = false, nil
+	o.Regression = nil // a replay looks for the failure of this run
 	if o.Schedule, err = nemesis.Schedule(events, info.Timeline.Load, o.Duration); err != nil {
 		return nil, err
 	}

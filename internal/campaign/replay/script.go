@@ -80,6 +80,9 @@ func (s Script) Apply(o runner.Options) runner.Options {
 			o.Schedule = append(o.Schedule, nemesis.Again(s.Faults, nextID(o.Schedule), round)...)
 		}
 	}
+	if len(s.Faults) == 1 && IsScript(s.Faults[0]) { // it times its own steps
+		o.Overlap = false
+	}
 	if o.Overlap {
 		return byTime(o)
 	}

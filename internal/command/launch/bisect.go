@@ -8,12 +8,15 @@ import (
 	"coup/checker"
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/bisect"
+	"coup/internal/campaign/regression"
 	"coup/internal/campaign/replay"
 	"coup/internal/command/testbed"
 	"coup/internal/plaintext"
 	"coup/internal/run/runner"
 	"coup/internal/usage"
 	"coup/nemesis"
+	"coup/nemesis/script"
+	"coup/systems"
 )
 
 // PrepareBisect sets how a search runs its candidates for a failure of the loaded run.
@@ -54,6 +57,11 @@ func (r *Replay) PrepareBisect(ctx context.Context, e testbed.Environment, searc
 	}
 	search.Recorded = bisect.Candidate{Faults: r.Recording.Faults, PowerLoss: r.run.Options.LoseUnsynced}
 	search.Nodes, search.AtEnd = r.run.Options.Nodes, r.Recording.AfterWorkload()
+	dryRun := e.DryRun(ctx, r.run.Options.Nodes, r.run.System)
+	search.CanPlay = func(s script.Script) bool {
+		faults, err := nemesis.Parse(regression.Faults(s.String()), systems.Faults(r.run.System)...)
+		return err == nil && faults[0].Check(dryRun) == nil
+	}
 	search.Run = bisect.Processes{Recording: r.Recording, Command: command, Results: results}.Run
 	return nil
 }

@@ -134,7 +134,11 @@ func (r *Replay) choose(schedule []nemesis.Planned) (err error) {
 	o := &r.run.Options
 	o.Schedule, o.Faults, r.run.Selected = schedule, []string{}, nil
 	for _, p := range schedule {
-		if spelled := r.Recording.Spell(p.Fault); !slices.Contains(o.Faults, spelled) {
+		spelled := r.Recording.Spell(p.Fault)
+		if spelled == nemesis.ScriptFault { // the recorded run had no script, but a minimization has made one
+			spelled += "=" + p.Script
+		}
+		if !slices.Contains(o.Faults, spelled) {
 			o.Faults = append(o.Faults, spelled)
 		}
 	}

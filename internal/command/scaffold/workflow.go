@@ -11,6 +11,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
+	"coup/internal/campaign/regression"
 	"coup/internal/format"
 	"coup/internal/plaintext"
 	"coup/systems/file"
@@ -92,12 +93,14 @@ func ciFiles(dir string, test []File) []File {
 	if file.UserChange(all) != "" {
 		command = `sudo -E -H env "PATH=$PATH" coup`
 	}
-	run := "run --duration 2m --keep-going"
+	flag := "--keep-going"
 	profile := template("nightly.toml")
 	if nodes.Project != "" { // coup cannot replace these containers, and needs consent to restart them on its file system
-		run = "run --duration 2m --disk-helper"
+		flag = "--disk-helper"
 		profile += "disk-helper = true\n"
 	}
+	regressions := strings.NewReplacer("DIRECTORY", regression.Directory, "COUP", command, "FLAG", flag).Replace(
+		template("regressions.yml"))
 	workflow := func(name, when string, pairs ...string) File {
 		pairs = append(pairs, "      # INSTALL\n", install, "      # CONTAINERS\n", nodes.step(),
 			"GO_MODULE", goModule(dir), "COUP", command, "WORKFLOW", name, "WHEN", when)
@@ -109,10 +112,10 @@ func ciFiles(dir string, test []File) []File {
 		workflow("coup-nightly", "every night", "MINUTES", "50",
 			"      # RESTORE\n", template("restore.yml"), "      # SAVE\n", template("save.yml"),
 			"TRIGGER", "on:\n  schedule:\n    - cron: '23 2 * * *'\n  workflow_dispatch:\nconcurrency: coup-nightly",
-			"ARGUMENTS", "batch --profile "+nightlyProfile),
+			"      # REGRESSIONS\n", "", "ARGUMENTS", "batch --profile "+nightlyProfile),
 		workflow("coup", "on every change", "MINUTES", "30", "      # RESTORE\n", "", "      # SAVE\n", "",
 			"TRIGGER", "on: [push, pull_request]\nconcurrency:\n  group: coup-${{ github.ref }}\n  cancel-in-progress: true",
-			"ARGUMENTS", run),
+			"      # REGRESSIONS\n", regressions, "ARGUMENTS", "run --duration 2m "+flag),
 	}
 }
 

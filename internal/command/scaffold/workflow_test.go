@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -116,4 +117,28 @@ func TestACanceledJobWaitsForTheSummary(t *testing.T) {
 	require.NoError(t, steps[1].Run())
 	require.FileExists(t, filepath.Join(dir, "summary.md"))
 	require.EqualError(t, steps[0].Wait(), "exit status 2")
+}
+
+func TestTheWorkflowPlaysRegressionTestsUntilOneFails(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the workflow needs GNU tools")
+	}
+	dir := t.TempDir()
+	require.NoError(t, Write(dir, []File{{Path: "coup-regressions/a b.script"}, {Path: "coup-regressions/bad.script"},
+		{Path: "coup-regressions/c.script"}, {Path: "results/runs/latest/summary.md"}}))
+	for name, script := range map[string]string{
+		"sudo": `shift; exec "$@"`,
+		"coup": `echo "$3"; [ "$3" != script=coup-regressions/bad.script ] || exit 3`,
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+script), 0o755))
+	}
+	commands := commandsOf(t, ciFiles(dir, []File{{}})[2])
+	i := slices.IndexFunc(commands, func(command string) bool { return strings.Contains(command, "coup-regressions") })
+	step := exec.Command("bash", "-ec", commands[i])
+	step.Dir = dir
+	step.Env = append(os.Environ(), "RUNNER_TEMP="+dir, "GITHUB_STEP_SUMMARY=summary", "LC_ALL=C",
+		"PATH="+dir+":"+os.Getenv("PATH"))
+	output, err := step.Output()
+	require.EqualError(t, err, "exit status 3")
+	require.Equal(t, "script=coup-regressions/a b.script\nscript=coup-regressions/bad.script\n", string(output))
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"coup/checker/record"
 	"coup/internal/format"
 	"coup/internal/results/answers"
 )
@@ -25,6 +26,9 @@ func (t *Terminal) answerPassages(dir string, a answers.Answers) []passage {
 		switch {
 		case line.Command != "":
 			all = append(all, whole(t.unwrapped(line.Label, t.Program.Command(line.Command))))
+		case len(line.Block) > 0:
+			indent := "\n" + strings.Repeat(" ", labelWidth+5)
+			all = append(all, whole(t.labeled(line.Label, line.Text)+indent+strings.Join(line.Block, indent)))
 		case line.Label == answers.Evidence: // the command names the same run
 		case line.Label == answers.Porcupine:
 			path := RelativePath(filepath.Join(dir, filepath.FromSlash(line.Page)))
@@ -57,7 +61,7 @@ func (t *Terminal) heading(a answers.Answers) passage {
 // what the run has covered.
 func answerPassage(text, label string, failed bool) passage {
 	switch label {
-	case answers.Hint:
+	case answers.Hint, record.NoteRegression:
 		return whole(text)
 	case answers.LikelyCause, answers.Cause:
 		return prose(text, 3, essential)

@@ -29,6 +29,8 @@ type Line struct {
 	Command string `text:"whole"`
 	// Page, unless empty, is the file to which Text links. It is relative to the report, with slashes.
 	Page string `text:"whole"`
+	// Block has the lines of a file, which follow Text.
+	Block []string `text:"whole"`
 }
 
 // The labels of the lines, in their order.
@@ -40,6 +42,8 @@ const (
 	Observed    = "observed"
 	Commits     = "commits"
 	Reproduce   = "reproduce"
+	Script      = "script"
+	Keep        = "keep it"
 	Evidence    = "evidence"
 	Others      = "also failed"
 	Waive       = "to waive"

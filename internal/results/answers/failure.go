@@ -24,6 +24,7 @@ type Failure struct {
 	Command   string // reproduces it; may be empty
 	Page      string // the report of its run, if that is another one
 	Porcupine Visualization
+	Minimized Minimized
 }
 
 // A Visualization is Porcupine's page for one object. It is zero if there is none.
@@ -47,6 +48,7 @@ func (f *Failure) lines() []Line {
 	if f.Command != "" {
 		a.Lines = append(a.Lines, Line{Label: Reproduce, Command: f.Command})
 	}
+	a.Lines = append(a.Lines, f.Minimized.Lines()...)
 	if f.Page != "" {
 		a.Lines = append(a.Lines, Line{Label: Evidence, Text: "the report of its run", Page: f.Page})
 	}
@@ -124,6 +126,7 @@ func leadingFailure(dir string, r checker.Report) *Failure {
 	f.Commits = rangeOf(info, f.Failure)
 	f.Command = command(run, info, r.DistinctFailures, f.Signature)
 	f.Porcupine = VisualizationOf(run, f.In, r, f.Signature)
+	f.Minimized = MinimizedOf(run, f.Failure)
 	return f
 }
 
@@ -156,14 +159,19 @@ func command(dir string, info rundir.Info, all []checker.Failure, signature stri
 	if _, err := os.Stat(filepath.Join(dir, rundir.FileWindows)); err == nil || info.Recipe != nil {
 		return info.Repeat() // neither a recipe nor a soak as a whole can be replayed
 	}
-	if here, err := os.Getwd(); err == nil { // a relative path still works in a downloaded CI artifact
-		dir = strings.TrimPrefix(dir, here+string(filepath.Separator))
-	}
-	line := "coup replay " + format.Quote(dir)
+	line := "coup replay " + format.Quote(relative(dir))
 	if i := slices.IndexFunc(all, func(f checker.Failure) bool { return f.Signature == signature }); i > 0 {
 		line += fmt.Sprint(" --failure ", i+1)
 	}
 	return line + rundir.EndpointFlags(info.Endpoints)
+}
+
+// relative shortens a path below the working directory, so that it still works in a downloaded CI artifact.
+func relative(path string) string {
+	if here, err := os.Getwd(); err == nil {
+		return strings.TrimPrefix(path, here+string(filepath.Separator))
+	}
+	return path
 }
 
 // VisualizationOf returns Porcupine's page for a failure of the run in dir, whose verdict is r. If the failure has

@@ -12,6 +12,7 @@
 //	verdict.json            schema, record_version  1, 3
 //	control.json            schema                  2
 //	minimized.json          schema                  2
+//	a regression test       version                 1 (in package regression)
 //	replay.json             schema                  1
 //	clusters.json           schema                  3
 //	test.json               version                 3

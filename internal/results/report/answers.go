@@ -40,6 +40,8 @@ var remarkLabels = []string{"guarantee", "staleness", "loss", "unconfirmed", "no
 func WithRemarks(a answers.Answers, s *record.Scope) answers.Answers {
 	for _, line := range ScopeLines(s, true) {
 		switch {
+		case line.Label == record.NoteRegression:
+			a.Add(line.Label, line.Text)
 		case a.Failure != nil:
 		case slices.Contains(record.Warnings(s), line.Text):
 			a.Add(answers.Warning, line.Text)
@@ -82,6 +84,10 @@ func (m *markdown) answers(a answers.Answers) {
 			text = fmt.Sprintf("[%s](%s)", strings.ReplaceAll(text, "]", `\]`), link(line.Page))
 		}
 		m.labeled(line.Label, text)
+		if len(line.Block) > 0 {
+			m.endList()
+			m.paragraph(CodeBlock(strings.Join(line.Block, "\n")))
+		}
 	}
 	m.endList()
 }

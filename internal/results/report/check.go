@@ -53,6 +53,18 @@ func Supplement(dir string, own checker.Report, added *record.Scope, doubts []re
 	return result.Report, errors.Join(rundir.WriteVerdict(dir, result.Report), Render(result))
 }
 
+// Refresh writes the reports of the run in dir again, without checking it.
+func Refresh(dir string) (err error) {
+	result := judge.Result{Dir: dir}
+	if result.Report, err = rundir.LoadVerdict(dir); err != nil {
+		return err
+	}
+	if result.Info, result.Evidence, err = judge.Load(dir); err != nil {
+		return err
+	}
+	return Render(result)
+}
+
 // Render writes the reports of a single run.
 func Render(r judge.Result) error {
 	seen := forDisplay(r.Evidence)

@@ -97,7 +97,8 @@ func ScopeLines(s *record.Scope, brief bool) (lines []ScopeLine) {
 	const briefNotes = 3
 	notes := record.Warnings(s)
 	for _, note := range nemesis.Without(s.Notes, notes...) {
-		if kind := s.NoteKinds[note]; brief && (kind == record.NoteSchedule || kind == record.NoteDetail) {
+		kind := s.NoteKinds[note]
+		if kind == record.NoteRegression || brief && (kind == record.NoteSchedule || kind == record.NoteDetail) {
 			add(kind, note)
 		} else {
 			notes = append(notes, note)

@@ -13,6 +13,9 @@ import (
 // FileMinimized holds the result of minimizing a run's failure.
 const FileMinimized = "minimized.json"
 
+// FileScript holds that result as a regression test, if it is a script.
+const FileScript = "minimized.script"
+
 // FileControl holds the result of a run without faults, which a failed run was compared with.
 const FileControl = "control.json"
 

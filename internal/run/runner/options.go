@@ -112,6 +112,8 @@ type Options struct {
 	StopAtViolation bool `json:"stop_at_violation,omitempty"`
 	// Tolerated lists the kinds of anomalies that do not end the run even then. The verdict still reports them.
 	Tolerated []record.AnomalyKind `json:"tolerated,omitempty"`
+	// Regression is nil unless the run plays the file of a regression test.
+	Regression *Regression `json:"regression,omitempty"`
 
 	KeyPrefix string   `json:"key_prefix,omitempty"` // prefix of all keys; empty means "k"
 	NodeFlags []string `json:"node_flags"`           // additional arguments for every node

@@ -134,6 +134,7 @@ func runCluster(ctx, killCtx context.Context, s Setup, render Renderer) (Conclus
 		return Conclusion{}, nil, err
 	}
 	s.Images.Continues.Describe(&info.Scope)
+	s.Options.Regression.describe(&info)
 	info.Inherited = s.Images.Continues.Inherited()
 	create := rundir.Create
 	if s.Aside {

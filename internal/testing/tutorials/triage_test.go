@@ -78,14 +78,13 @@ func TestFromAFailureToItsCommitInNamespaces(t *testing.T) {
 	output := sh(1, `coup run --system "$PWD/store.toml" --env netns --seed 1 --rate 100 --concurrency 3 --warm-up 1s `+
 		`--duration 8s --interval 2s --window 500ms --faults kill-all,jump-clock --minimize`)
 	require.Contains(t, output, "which failed in 3 of 3 runs")
-	require.Contains(t, output, "discard unsynced data", "a plain kill does not cause this failure")
+	require.Contains(t, output, "--lose-unsynced=true", "a plain kill does not cause this failure")
 	var minimized struct {
-		Faults        []struct{ Fault string }
+		Faults        []struct{ Text string }
 		Failed, Tries int
 	}
 	require.NoError(t, json.Unmarshal([]byte(sh(0, "cat results/runs/latest/minimized.json")), &minimized))
-	require.Len(t, minimized.Faults, 1)
-	require.Contains(t, minimized.Faults[0].Fault, "kill-")
+	require.Equal(t, []struct{ Text string }{{"crash all"}}, minimized.Faults)
 	require.Equal(t, []int{3, 3}, []int{minimized.Failed, minimized.Tries})
 
 	moved := filepath.Join(root, "laptop")
@@ -93,7 +92,7 @@ func TestFromAFailureToItsCommitInNamespaces(t *testing.T) {
 	dir = moved
 	sh(0, "coup report --bug-report bug")
 	text := sh(0, "cat bug/README.md")
-	for _, part := range []string{"## Version", "## Configuration", "1. Kill", "## Expected behavior", "ValueError",
+	for _, part := range []string{"## Version", "## Configuration", "crash all", "## Expected behavior", "ValueError",
 		"failed in 3 of 3 runs", "start-node.sh", "From the log of n1"} {
 		require.Contains(t, text, part)
 	}

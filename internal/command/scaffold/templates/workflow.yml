@@ -36,7 +36,8 @@ jobs:
       # Add the steps that build or install your system, and your client's libraries, here.
       # CONTAINERS
       # coup needs root to discard the unsynced data of a killed container, and to read its log files.
-      # If the client needs a password, pass it from a secret in the key env of the next step.
+      # If the client needs a password, pass it from a secret in the key env of each step that runs coup.
+      # REGRESSIONS
       - run: COUP ARGUMENTS & echo $! >"$RUNNER_TEMP/coup.pid"; wait $!
       # GitHub cancels only the shell of that step. When interrupted, coup checks the run so far and writes its reports.
       - if: cancelled()

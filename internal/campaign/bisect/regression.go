@@ -1,0 +1,56 @@
+package bisect
+
+import (
+	"slices"
+	"time"
+
+	"coup/cluster/memory"
+	"coup/internal/campaign/regression"
+	"coup/internal/campaign/replay"
+	"coup/internal/run/runner"
+	"coup/nemesis"
+	"coup/nemesis/script"
+)
+
+// testDuration returns how long a regression test runs, given the longest time that its script has taken to fail.
+func testDuration(slowest time.Duration) time.Duration {
+	patience := time.Duration(patienceFactor * float64(slowest))
+	return max(regression.MinDuration, (runner.Defaults().WarmUp + patience).Round(10*time.Second))
+}
+
+// AddScript adds the regression test to the summary of a result, if that is a script. system is the name of the system
+// under test, or "".
+func (s *Summary) AddScript(r Result, system string) {
+	steps, ok := scriptOf(r)
+	if !ok {
+		return
+	}
+	run, err := replay.Load(r.Dir) // it has the settings and the build with which the steps have failed
+	if err != nil {
+		return
+	}
+	file := regression.File{System: system, Duration: testDuration(r.Slowest), Script: steps,
+		Settings: regression.SettingsOf(run.Options, steps),
+		Regression: runner.Regression{Title: s.Title, Signature: s.Signature, Failed: r.Failed, Tries: r.Tries,
+			Commit: run.Info.Commit}}
+	// The build says nothing about the code of nodes that are in memory, or that somebody else has started.
+	if o := run.Options; o.Environment != memory.Name && o.Endpoints == nil && o.Pods == nil && len(o.Containers) == 0 {
+		file.Build = run.Info.Build
+	}
+	s.Script = file.String()
+	s.KeepAs = regression.SuggestedPath(s.Signature, steps.String())
+}
+
+// scriptOf returns the script that a result plays.
+func scriptOf(r Result) (s script.Script, ok bool) {
+	c := r.Smallest
+	if c.isScript() {
+		return c.Faults[0].Steps(), true
+	}
+	// An exact search merges nothing, since any change would give its seed another run.
+	unscripted := func(p nemesis.Planned) bool { return p.Script == "" }
+	if !r.Exact || len(c.Faults) == 0 || slices.ContainsFunc(c.Faults, unscripted) {
+		return s, false
+	}
+	return merge(c.Faults, 0)
+}

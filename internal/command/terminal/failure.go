@@ -24,6 +24,7 @@ func (t *Terminal) Failure(f checker.Failure) {
 	if f.Known != "" {
 		text += " (known)"
 	}
+	t.failed = t.failed || f.Known == ""
 	t.event(f.At, "FAILED", Red, text)
 }
 

@@ -128,6 +128,7 @@ func (t *Terminal) event(at time.Duration, word string, color Style, text string
 func (t *Terminal) Progress(p runner.Progress) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.announceStop(p)
 	text := progressLine(p)
 	if t.step != "" {
 		text = "· " + t.step + "  " + text
@@ -136,11 +137,29 @@ func (t *Terminal) Progress(p runner.Progress) {
 		t.draw("  " + text)
 		return
 	}
-	if p.Now-t.plain < t.logInterval() {
+	// A run that is only a moment late needs no explanation.
+	if p.Overtime == "" {
+		t.onTime = p.Now
+	}
+	isLate := p.Now-t.onTime >= lateAfter && t.plain < t.onTime+lateAfter
+	if p.Now-t.plain < t.logInterval() && !isLate {
 		return
 	}
 	t.plain = p.Now
 	t.print("  " + text + "\n")
+}
+
+// lateAfter is how long into its overtime a run prints what that is for, if the status line cannot be redrawn.
+const lateAfter = 5 * time.Second
+
+// announceStop prints the failure that ends a run, unless one has been printed. The verdict may take a while, because
+// the run must first heal its faults, collect the logs and check its record.
+func (t *Terminal) announceStop(p runner.Progress) {
+	if p.Stopping && !t.failed {
+		const mostColumns = 100
+		t.event(p.Now, "stop", Red, columns.Shorten(format.Readable("because "+p.Failure), mostColumns))
+	}
+	t.failed = p.Stopping || t.failed && p.Failure != "" // the next cluster begins without one
 }
 
 // progressLine formats the status line of a run.
@@ -148,6 +167,8 @@ func progressLine(p runner.Progress) string {
 	var parts []string
 	if p.Left > 0 {
 		parts = append(parts, clock(p.Left)+" left")
+	} else if p.Overtime != "" {
+		parts = append(parts, "overtime "+p.Overtime)
 	}
 	parts = append(parts, format.Count(p.OK)+" ok", format.Count(p.Fail)+" fail", format.Count(p.Info)+" info",
 		fmt.Sprintf("%.0f/s", p.Rate))
@@ -156,6 +177,8 @@ func progressLine(p runner.Progress) string {
 	}
 	if p.Violation != nil {
 		parts = append(parts, "NOT LINEARIZABLE since "+clock(p.Violation.At))
+	} else if p.Failure != "" && p.WentBack == nil {
+		parts = append(parts, "FAILED")
 	} else if p.Judged > 0 {
 		parts = append(parts, "checked to "+clock(p.Judged))
 	}

@@ -41,6 +41,8 @@ type Terminal struct {
 	shown  bool           // a status line is on the screen
 	step   string         // the step in progress, or empty
 	plain  time.Duration  // run time at which the latest plain progress line was printed
+	onTime time.Duration  // the latest run time before the overtime
+	failed bool           // a failure of the current cluster has been printed
 	notes  int            // how many notes have been printed
 	noted  time.Duration  // run time of the latest of them
 	lost   func()         // called when the reader has closed the pipe; may be nil

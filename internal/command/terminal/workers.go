@@ -1,6 +1,7 @@
 package terminal
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -50,7 +51,15 @@ type workerTerminal struct {
 }
 
 // Progress implements runner.Observer.
-func (w workerTerminal) Progress(p runner.Progress) { w.all.update(w.worker, p) }
+func (w workerTerminal) Progress(p runner.Progress) {
+	w.mu.Lock()
+	w.announceStop(p)
+	if p.Left == 0 && p.OK > 0 && w.step != "" { // the shared line has no room for each cluster's step
+		p.Overtime = "for the final checks"
+	}
+	w.mu.Unlock()
+	w.all.update(w.worker, p)
+}
 
 // A workerStatus sums up the progress of the current clusters.
 type workerStatus struct {
@@ -68,6 +77,7 @@ func (s *workerStatus) update(worker int, p runner.Progress) {
 	sum := runner.Progress{Unsaid: true}
 	for _, p := range s.latest {
 		sum.Left, sum.OK, sum.Fail, sum.Info = max(sum.Left, p.Left), sum.OK+p.OK, sum.Fail+p.Fail, sum.Info+p.Info
+		sum.Overtime = cmp.Or(sum.Overtime, p.Overtime)
 		if p.Left > 0 {
 			sum.Rate += p.Rate
 		}

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -53,7 +54,7 @@ func (a *announcer) Progress(p Progress) {
 			}
 		default:
 		}
-	case p.Violation == nil && p.WentBack == nil || a.tries == diagnoses:
+	case p.Violation == nil && p.WentBack == nil && p.Failure == "" || a.tries == diagnoses:
 	case a.due == 0:
 		a.due = p.Now + flushTime
 	case p.Now >= a.due:
@@ -90,4 +91,16 @@ func (r *running) announce(finding record.Reason) {
 	if r.announcer != nil {
 		r.announcer.announce(judge.Failures(r.Run.FaultsSoFar(r.info), []record.Reason{finding}))
 	}
+}
+
+// namingTime is how long the announcer gets to name the failure that stops a run.
+const namingTime = 2 * time.Second
+
+// reportsStop returns Progress.Stopping. The verdict of a simulation follows at once, so it needs no such report.
+func (l *loop) reportsStop(now time.Duration) bool {
+	if _, simulated := l.world.(Simulation); simulated || !l.live.stopped() {
+		return false
+	}
+	l.live.stoppedAt = cmp.Or(l.live.stoppedAt, now)
+	return l.timeline.End > 0 || now >= l.live.stoppedAt+namingTime
 }

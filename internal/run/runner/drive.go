@@ -14,7 +14,7 @@ func (l *loop) drive(g workload.Generator, until time.Duration) {
 	defer func() { l.generator = nil }()
 	for !l.broken() {
 		now := l.world.Now()
-		if l.injector.over(now, now >= until) {
+		if l.injector.over(now, now >= until) || now >= until && l.live.forgoesOvertime() {
 			return
 		}
 		if l.injector.violation != nil {

@@ -110,6 +110,8 @@ func (l *loop) handleExits(unexpected []cluster.Death) {
 			l.injector.restartLater(death.Node, l.exits.selfExits)
 		case l.live.stops && death.Permit == "" && reaction.Reason.Verdict == record.Violation:
 			l.live.report(death.Node + " crashed")
+		case death.Permit == "" && reaction.Reason.Verdict == record.Violation:
+			l.live.crash = cmp.Or(l.live.crash, death.Node+" crashed")
 		}
 	}
 }

@@ -35,8 +35,12 @@ type liveCheck struct {
 	// wantsRecheck is true if the algorithms for single events do not find everything that is needed.
 	wantsRecheck bool
 	found        string // the first violation, as a clause; empty if there is none
-	hangs        bool   // the run has proven an outage that continues, which ends it in any case
-	owed         int    // how many more events the history needs before a violation stops the run
+	crash        string // like found, for a node's crash in a run that goes on after it
+	// cutoff is the time from which a violation ends a run that does not stop at once. 0 means never.
+	cutoff    time.Duration
+	stoppedAt time.Duration // when a progress report first saw that the run stops; 0 until then
+	hangs     bool          // the run has proven an outage that continues, which ends it in any case
+	owed      int           // how many more events the history needs before a violation stops the run
 }
 
 // newLiveCheck returns the check for a run. It does nothing unless the run is observed or stops at a violation.
@@ -138,6 +142,7 @@ func (c *liveCheck) describe(p *Progress) {
 	if c.store != nil {
 		p.WentBack = c.store.Violation()
 	}
+	p.Failure = c.failure()
 }
 
 const (

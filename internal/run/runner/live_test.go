@@ -17,6 +17,7 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
+	"coup/nemesis"
 	"coup/systems"
 	"coup/systems/inprocess"
 	"coup/workload"
@@ -223,6 +224,51 @@ func TestAViolationIsReportedBeforeTheClusterIsRemoved(t *testing.T) {
 				}}, nil)
 			require.NoError(t, err)
 			require.Equal(t, want, steps)
+		})
+	}
+}
+
+// overtimeLog keeps the purposes of a run's overtime, too.
+type overtimeLog struct {
+	progressLog
+	purposes []string
+}
+
+func (o *overtimeLog) Progress(p Progress) {
+	o.last = p
+	o.purposes = append(o.purposes, p.Overtime)
+}
+
+// Catches a run that has failed, but goes on for minutes to test a fault that it lacks.
+func TestAFailedRunTakesNoOvertime(t *testing.T) {
+	impossible := nemesis.Fault{Name: "impossible", Class: nemesis.ClassNetwork,
+		Do: func(context.Context, *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
+			return nil, nemesis.Outcome{Result: nemesis.ResultSkipped, Reason: "no leader"}
+		}}
+	for _, c := range []struct {
+		failsAt, endsBy time.Duration
+		verdict         record.Verdict
+	}{
+		{10 * time.Second, 30 * time.Second, record.Violation},
+		{35 * time.Second, 42 * time.Second, record.Violation},
+		{time.Hour, 2 * time.Minute, record.Inconclusive},
+	} {
+		o := Defaults()
+		o.Nodes, o.Results, o.Rate, o.Keys, o.Workload = 1, t.TempDir(), 20, 2, "test-tickets"
+		o.Duration, o.Overtime = 20*time.Second, time.Minute
+		synctest.Test(t, func(t *testing.T) {
+			observer := new(overtimeLog)
+			system := &failingLater{Registers: inprocess.NewRegisters(), bug: "loses writes", from: time.Now().Add(c.failsAt),
+				lists: map[string][]history.Value{}}
+			done, err := Run(t.Context(), t.Context(), Setup{Options: o, System: system, Observer: observer,
+				Faults: []nemesis.Fault{impossible},
+				Start:  func(context.Context, cluster.Options) (cluster.Cluster, error) { return inprocess.Cluster{}, nil }}, nil)
+			require.NoError(t, err)
+			require.Equal(t, c.verdict, done.Report.Verdict, done.Report.Reasons)
+			require.Less(t, observer.last.Now, c.endsBy)
+			require.Greater(t, observer.last.Now, o.Duration)
+			require.Equal(t, c.failsAt > o.Duration, slices.Contains(observer.purposes, "for untested faults"))
+			require.Equal(t, c.failsAt == 35*time.Second, observer.last.Stopping)
 		})
 	}
 }

@@ -248,6 +248,7 @@ func (l *loop) step(until time.Duration) {
 	if l.stop.Err() != nil {
 		l.interrupt()
 	}
+	l.live.enforceCutoff(now)
 	if l.discards() {
 		l.injector.discarded.Raise()
 	}
@@ -267,7 +268,9 @@ func (l *loop) progress(now time.Duration) {
 	p := Progress{
 		Now: now, OK: l.counts.ok, Fail: l.counts.fail, Info: l.counts.info, Rate: l.counts.rate(now),
 		Fault: l.injector.active(), Stalled: l.stalled(), Starved: l.starvation.total(),
+		Overtime: l.overtimePurpose(now),
 	}
+	p.Stopping = l.reportsStop(now)
 	p.P50, p.P99 = l.counts.latencies()
 	if l.left > now {
 		p.Left = l.left - now

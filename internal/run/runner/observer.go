@@ -80,6 +80,12 @@ type Progress struct {
 	Violation *register.LiveViolation `json:"violation,omitempty"`
 	// WentBack is the first response that came from an older revision of the store than an earlier response, or nil.
 	WentBack *raftstate.StoreViolation `json:"went_back,omitempty"`
+	// Failure is the first failure that any live check has found, as a clause. Stopping means that it ends the run,
+	// and that a FailureObserver should no longer wait for its title.
+	Failure  string `json:"failure,omitempty"`
+	Stopping bool   `json:"stopping,omitempty"`
+	// Overtime says why the workload goes on after its duration, as in "to finish split". It is empty until then.
+	Overtime string `json:"overtime,omitempty"`
 }
 
 // publishEvery is how often a run writes its progress to its directory.

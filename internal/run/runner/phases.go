@@ -39,6 +39,9 @@ func (l *loop) firstStart() bool {
 func (l *loop) end() {
 	l.drain()
 	l.timeline.End = l.world.Now()
+	if l.live.stopped() {
+		l.progress(l.timeline.End) // the observer must learn why, even if the run has waited for nothing since
+	}
 	// The system does not owe the final reads that a harness error has prevented.
 	l.timeline.Interrupted = l.interrupted || l.live.stopped() || l.timeline.Final > 0 && len(l.problems) > 0
 	l.phase()
@@ -180,8 +183,10 @@ func (l *loop) faults(g workload.Load) {
 		l.driveFaults(g, begun)
 	}
 	l.injector.finish()
-	l.probeQuorum(g)
-	l.probeMaintenance(g)
+	if !l.live.forgoesOvertime() {
+		l.probeQuorum(g)
+		l.probeMaintenance(g)
+	}
 	l.probe.endWait()
 	l.readViolatedKey()
 	l.drain()
@@ -201,12 +206,14 @@ func (l *loop) awaitBaseline(g workload.Load) {
 // driveFaults runs the workload for its duration, which is counted from begun.
 func (l *loop) driveFaults(g workload.Load, begun time.Duration) {
 	if l.loaded = g; l.duration == nil {
+		l.limitOvertime()
 		l.drive(g, l.left)
 		return
 	}
 	for l.duration() > l.ranFor {
 		l.ranFor = l.duration()
 		l.left = begun + l.ranFor
+		l.limitOvertime()
 		l.drive(g, l.left)
 	}
 }

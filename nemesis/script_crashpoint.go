@@ -175,6 +175,8 @@ func (a *arming) plan(s script.Step, situation crashpoint.Situation) (plan crash
 	}
 	mode := modes[a.rand.IntN(len(modes))]
 	switch {
+	case s.Point == script.RareCall && s.Form == script.StallAt: // it should last, wherever the rare state begins
+		return a.coverage.NextUncommonCall(s.Skip, mode)
 	case s.Point == script.AnyCall, s.Point == script.RareCall && s.Skip > 0:
 		plan = a.coverage.NextCall(s.Skip, mode)
 	case strings.Contains(s.Point, "*"):

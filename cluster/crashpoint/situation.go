@@ -93,6 +93,27 @@ func (c *Coverage) RareIn(s Situation, modes []Mode, rng Rand) Plan {
 	return plan
 }
 
+// frequentShare is the share of all calls from which a class is frequent.
+const frequentShare = 0.05
+
+// NextUncommonCall is like [Coverage.NextCall], but ignores the frequent classes, such as appends to the log. Unlike
+// [Coverage.RareIn], it also arms calls that were never seen.
+func (c *Coverage) NextUncommonCall(skip int, mode Mode) Plan {
+	plan := c.NextCall(skip, mode)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	total := 0
+	for _, counts := range c.total.Classes {
+		total += counts.seen()
+	}
+	for class, counts := range c.total.Classes {
+		if float64(counts.seen()) > frequentShare*float64(total) {
+			plan.Except[class] = true
+		}
+	}
+	return plan
+}
+
 // NextCall returns a plan that lets some calls pass, and arms the one after them, unless that is to be avoided.
 func (c *Coverage) NextCall(skip int, mode Mode) Plan {
 	c.mu.Lock()

@@ -49,3 +49,10 @@ func TestSituationsAreAddedToAFileOfVersion2AndSteerTheNextRun(t *testing.T) {
 	require.Zero(t, armed(Restarted)[After])
 	require.Less(t, 2*armed(Restarted)[Torn], armed(Reconnected)[Torn])
 }
+
+func TestAnUncommonCallIsNoneOfTheFrequentOnes(t *testing.T) {
+	c := new(Coverage)
+	c.Saw(Load, map[string]int{"write log": 5000, "fsync log": 2000, "rename snapshot": 10})
+	require.Equal(t, Plan{Any: Stall, Skip: 2, Except: map[string]bool{"write log": true, "fsync log": true}},
+		c.NextUncommonCall(2, Stall))
+}

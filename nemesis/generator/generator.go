@@ -239,17 +239,32 @@ func (e *episode) announce(at time.Duration, node string) {
 func (e *episode) body() (steps []script.Step) {
 	slices.SortStableFunc(e.entries, func(a, b entry) int { return cmp.Compare(a.at, b.at) })
 	var previous time.Duration
-	load := "steady"
+	state := map[string]script.Step{"load": {Form: script.SetLoad, Load: "steady"}}
 	for _, entry := range e.entries {
-		if entry.Load == load {
-			continue
+		if subject := subjectOf(entry.Step); subject != "" {
+			if latest := state[subject]; latest.String() == entry.String() { // overlapping faults have the same step
+				continue
+			}
+			state[subject] = entry.Step
 		}
-		load = cmp.Or(entry.Load, load)
 		entry.After = entry.at - previous
 		previous = entry.at
 		steps = append(steps, entry.Step)
 	}
 	return steps
+}
+
+// subjectOf returns what a step sets, if repeating the step changes nothing. Otherwise it returns "".
+func subjectOf(s script.Step) string {
+	switch s.Form {
+	case script.SetLoad:
+		return "load"
+	case script.Isolate, script.Drop, script.Elect, script.Partition, script.Cut, script.Heal:
+		return "links of " + s.Nodes[0]
+	case script.Crash, script.Start, script.Pause, script.Resume:
+		return "process of " + s.Nodes[0]
+	}
+	return ""
 }
 
 // ending tests the cluster as the faults have left it, because any further change could cure it. It then tests a

@@ -184,8 +184,12 @@ func (e *episode) crashPoint(at time.Duration, node string) {
 // stall makes a rare state last, so that other faults can meet it.
 func (e *episode) stall(at time.Duration, node string) {
 	length := e.failovers(0.3, 3)
-	e.add(at, script.Step{Form: script.StallAt, Nodes: script.Selector{node}, Point: script.RareCall,
-		Skip: e.number(3, 300), Time: length})
+	step := script.Step{Form: script.StallAt, Nodes: script.Selector{node}, Point: script.RareCall,
+		Skip: e.number(1, 8) - 1, Time: length}
+	if e.chance(25) {
+		step.Point = script.AnyCall
+	}
+	e.add(at, step)
 	e.announce(e.between(at, at+length/2), node)
 }
 

@@ -107,7 +107,7 @@ var Loads = []string{"steady", "burst", "lull", "focus"}
 // The values of [Step.Point] that stand for many crash points.
 const (
 	AnyCall  = "any"  // the next file operation
-	RareCall = "rare" // a few that are rare in the node's situation; with Step.Skip, also any call after that many
+	RareCall = "rare" // those that are rare in the node's situation
 )
 
 func (f Form) words() []string { return strings.Fields(string(f)) }

@@ -47,7 +47,6 @@ require (
 require (
 	github.com/agnivade/levenshtein v1.2.2 // suggestions for misspelled words
 	github.com/go-sql-driver/mysql v1.11.0
-	github.com/gofrs/flock v0.13.0 // file locks
 	github.com/gomodule/redigo v1.9.3
 	github.com/hanwen/go-fuse/v2 v2.12.1
 	github.com/jackc/pgservicefile v0.0.0-20240606120523-5a60cdf6a761

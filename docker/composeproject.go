@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gofrs/flock"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
@@ -163,9 +162,12 @@ func (a *attached) awaitSubnets(ctx context.Context, subnets []string) (release 
 	if len(subnets) == 0 {
 		return func() {}, nil
 	}
-	lock := flock.New(subnetLock)
+	lock, err := os.OpenFile(subnetLock, os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, err
+	}
 	for err == nil {
-		if locked, unsupported := lock.TryLock(); locked || unsupported != nil { // the check works without the lock
+		if !process.IsContended(process.Lock(lock)) {
 			var run string
 			if run, err = a.subnetHolder(ctx, subnets); err != nil {
 				break

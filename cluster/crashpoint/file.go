@@ -165,8 +165,12 @@ func (c *Coverage) Save() error {
 // if a stopped process holds the lock: a lost update only makes the search hit some points again.
 func lockDirectory(dir string) (unlock func()) {
 	_ = os.MkdirAll(dir, 0o755) // replaceFile reports the error
-	lock, _ := process.LockWithin(dir, 5*time.Second)
-	return func() { _ = lock.Close() }
+	file, err := os.Open(dir)
+	if err != nil {
+		return func() {}
+	}
+	_ = process.LockWithin(file, 5*time.Second)
+	return func() { _ = file.Close() }
 }
 
 func replaceFile(path string, content []byte) error {

@@ -12,8 +12,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-
-	"github.com/gofrs/flock"
+	"syscall"
 
 	"coup/cluster"
 	"coup/cluster/disk"
@@ -36,7 +35,7 @@ type local struct {
 	writes    writeLog
 	unwatched []string // directories in which writes do not matter
 	network   *network
-	tempLock  *flock.Flock   // keeps systemd-tmpfiles out of temp
+	tempLock  *os.File       // keeps systemd-tmpfiles out of temp
 	program   *pinned.Files  // nil unless the nodes must keep running the same program
 	published tree.Publisher // the files that nodes create in their working directories
 	closing   sync.Once
@@ -93,8 +92,10 @@ func (c *local) start(ctx context.Context) (err error) {
 	if c.temp, err = makeTempDir(*owner); err != nil {
 		return err
 	}
-	c.tempLock = flock.New(c.temp, flock.SetFlag(os.O_RDONLY))
-	_, _ = c.tempLock.TryRLock() // not every file system has locks
+	if c.tempLock, err = os.Open(c.temp); err != nil {
+		return err
+	}
+	_ = syscall.Flock(int(c.tempLock.Fd()), syscall.LOCK_SH|syscall.LOCK_NB) // not every file system has locks
 	// A node that changes its user must still be able to reach its data.
 	if err := os.Chmod(c.temp, 0o711); err != nil {
 		return err
@@ -282,9 +283,7 @@ func (c *local) Close(ctx context.Context) (err error) {
 			err = errors.Join(err, c.network.close())
 		}
 		c.unmountCopiesDir()
-		if c.tempLock != nil { // it is nil after a failed start
-			_ = c.tempLock.Close()
-		}
+		_ = c.tempLock.Close() // nil after a failed start
 		err = errors.Join(err, os.RemoveAll(c.temp))
 	})
 	return err

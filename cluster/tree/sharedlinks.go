@@ -75,7 +75,11 @@ func (p *Publisher) withdrawShared(name string) {
 // exclusively calls change while no other run changes the links in own. It waits for a second at most, because another
 // program may have locked the directory.
 func exclusively(own string, change func()) {
-	lock, _ := process.LockWithin(own, time.Second)
-	defer lock.Close()
+	if file, err := os.Open(own); err == nil {
+		defer file.Close()
+		_ = process.LockWithin(file, time.Second)
+		// A child that is being started has a copy of the descriptor, so closing it may not release the lock.
+		defer func() { _ = unix.Flock(int(file.Fd()), unix.LOCK_UN) }()
+	}
 	change()
 }

@@ -1,7 +1,6 @@
 package failurerecord
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,9 +10,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/gofrs/flock"
-
 	"coup/internal/atomicfile"
+	"coup/internal/process"
 	"coup/internal/results/migrate"
 	"coup/internal/results/rundir"
 )
@@ -118,12 +116,12 @@ func lock(results string) (io.Closer, error) {
 	if err := os.MkdirAll(results, 0o755); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), lockPatience)
-	defer cancel()
-	file := flock.New(filepath.Join(results, ".failures.lock"), flock.SetFlag(os.O_RDWR|os.O_CREATE),
-		flock.SetPermissions(0o666))
-	if _, err := file.TryLockContext(ctx, 5*time.Millisecond); err != nil {
-		return nil, fmt.Errorf("lock %s: %w", file, err)
+	file, err := os.OpenFile(filepath.Join(results, ".failures.lock"), os.O_RDWR|os.O_CREATE, 0o666)
+	if err != nil {
+		return nil, err
+	}
+	if err := process.LockWithin(file, lockPatience); err != nil {
+		return nil, errors.Join(fmt.Errorf("lock %s: %w", file.Name(), err), file.Close())
 	}
 	return file, nil
 }

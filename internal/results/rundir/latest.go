@@ -3,6 +3,7 @@ package rundir
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 
 	"coup/checker"
 	"coup/internal/plaintext"
+	"coup/internal/process"
 )
 
 // latestName is the name of the symbolic link to the latest run, in the directory that holds all runs.
@@ -90,4 +92,35 @@ func LatestVerdict(directory string) (dir string, report checker.Report, err err
 		report, err = LoadVerdict(dir)
 	}
 	return dir, report, err
+}
+
+// markUnderWay shows other processes that a run is in progress, by locking one of its files. The lock is released when
+// the file is closed, however the process exits. On a file system without locks, the run merely does not appear to be
+// in progress.
+func markUnderWay(file *os.File) { _ = process.Lock(file) }
+
+// FileWindows is a soak's record file, with one line per window.
+const FileWindows = "windows.jsonl"
+
+// MarkSoak marks the soak in dir as in progress until the result is closed.
+func MarkSoak(dir string) io.Closer {
+	file, err := os.Open(filepath.Join(dir, FileWindows))
+	if err != nil {
+		return io.NopCloser(nil) // writing the record reports the error
+	}
+	markUnderWay(file)
+	return file
+}
+
+// UnderWay reports whether the run or soak in dir is still in progress.
+func UnderWay(dir string) bool {
+	for _, name := range []string{FileHistory, FileWindows} {
+		file, err := os.Open(filepath.Join(dir, name))
+		if err != nil {
+			continue
+		}
+		defer file.Close()
+		return process.Locked(file)
+	}
+	return false
 }

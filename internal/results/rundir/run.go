@@ -42,9 +42,6 @@ const (
 // FileLive holds the progress of a run. It exists only while the run is in progress.
 const FileLive = "live.json"
 
-// FileWindows is a soak's record file, with one line per window.
-const FileWindows = "windows.jsonl"
-
 // FileSoak is the machine-readable result of a soak.
 const FileSoak = "soak.json"
 
@@ -60,7 +57,7 @@ const nameLayout = "20060102T150405Z"
 // A Run writes the records of a run in progress to its directory. It is not safe for concurrent use.
 type Run struct {
 	dir          string
-	files        []io.Closer
+	files        []*os.File
 	history      *history.Writer
 	faults       *json.Encoder
 	observations *json.Encoder
@@ -93,7 +90,7 @@ func CreateAside(root string, info Info) (*Run, error) {
 	}
 	events, faults, observations := open(FileHistory), open(FileFaults), open(FileObservations)
 	if open(FileIncidents); err == nil {
-		r.files = append(r.files, markUnderWay(events.Name()))
+		markUnderWay(events)
 		err = r.Update(info)
 	}
 	if err != nil {

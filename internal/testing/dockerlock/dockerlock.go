@@ -10,14 +10,22 @@ import (
 	"coup/internal/process"
 )
 
-const maxWait = 5 * time.Minute
+const (
+	maxWait    = 5 * time.Minute
+	retryEvery = 100 * time.Millisecond
+)
 
 // Hold waits until no other test holds the lock, and keeps it until t has ended.
 func Hold(t testing.TB) {
 	t.Helper()
-	lock, err := process.LockWithin(os.TempDir(), maxWait) // locking the directory itself leaves no file behind
+	file, err := os.Open(os.TempDir()) // locking the directory itself leaves no file behind
 	if err != nil {
-		t.Fatalf("lock %s: %v", os.TempDir(), err)
+		t.Fatal(err)
 	}
-	t.Cleanup(func() { lock.Close() })
+	t.Cleanup(func() { file.Close() })
+	for deadline := time.Now().Add(maxWait); process.Lock(file) != nil; time.Sleep(retryEvery) {
+		if time.Now().After(deadline) {
+			t.Fatalf("another test has locked %s for %v", file.Name(), maxWait)
+		}
+	}
 }

@@ -104,7 +104,7 @@ func TestCouptestIsLight(t *testing.T) {
 	out, err := exec.Command("go", "list", "-deps", "-f", "{{if and .Module (not .Module.Main)}}{{.ImportPath}}{{end}}",
 		version.Module+"/couptest").Output()
 	require.NoError(t, err)
-	require.LessOrEqual(t, len(strings.Fields(string(out))), 125)
+	require.LessOrEqual(t, len(strings.Fields(string(out))), 124)
 }
 
 func within(path, dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") }

@@ -209,19 +209,21 @@ func TestALineAfterTheHoleOfATruncatedLogIsCopied(t *testing.T) {
 func TestALogInUTF16IsDecodedWhereverItsWritesEnd(t *testing.T) {
 	const text = "the index of \U0001F511 is broken\n"
 	for _, order := range []binary.AppendByteOrder{binary.LittleEndian, binary.BigEndian} {
-		var raw []byte
-		for _, unit := range utf16.Encode([]rune("\ufeff" + text)) {
-			raw = order.AppendUint16(raw, unit)
+		for _, mark := range []string{"", "\ufeff"} {
+			var raw []byte
+			for _, unit := range utf16.Encode([]rune(mark + text)) {
+				raw = order.AppendUint16(raw, unit)
+			}
+			kept, data := t.TempDir(), t.TempDir()
+			r := NewRecorder(kept, 1, time.Now(), data)
+			appendTo(data, "server.log", raw[:headBytes])
+			for _, b := range raw[headBytes:] {
+				r.Flush(true)
+				appendTo(data, "server.log", []byte{b})
+			}
+			r.Close()
+			require.Equal(t, map[string]string{"file-server.log": text}, logsIn(t, kept), "%v %q", order, mark)
 		}
-		kept, data := t.TempDir(), t.TempDir()
-		r := NewRecorder(kept, 1, time.Now(), data)
-		appendTo(data, "server.log", raw[:headBytes])
-		for _, b := range raw[headBytes:] {
-			r.Flush(true)
-			appendTo(data, "server.log", []byte{b})
-		}
-		r.Close()
-		require.Equal(t, map[string]string{"file-server.log": text}, logsIn(t, kept), order)
 	}
 }
 

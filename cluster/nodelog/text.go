@@ -61,13 +61,16 @@ func quotesBinary(head, content []byte) bool {
 
 const byteOrderMark = "\ufeff"
 
-// utf16Of returns the encoding of a file that begins with a byte-order mark of UTF-16, or nil for any other file.
+// utf16Of returns the encoding of a file in UTF-16, given its first bytes, or nil for any other file. Without a
+// byte-order mark, the file must begin with ASCII. Such a log would otherwise pass for binary, and not be searched.
 func utf16Of(head []byte) encoding.Encoding {
-	switch {
-	case bytes.HasPrefix(head, []byte("\xff\xfe")):
-		return unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
-	case bytes.HasPrefix(head, []byte("\xfe\xff")):
-		return unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
+	for _, order := range []unicode.Endianness{unicode.LittleEndian, unicode.BigEndian} {
+		utf16 := unicode.UTF16(order, unicode.IgnoreBOM)
+		text, _ := utf16.NewDecoder().Bytes(head) // invalid input becomes U+FFFD
+		ascii := len(head) == headBytes && !slices.ContainsFunc(text, isUnprintable)
+		if ascii || bytes.HasPrefix(text, []byte(byteOrderMark)) {
+			return utf16
+		}
 	}
 	return nil
 }

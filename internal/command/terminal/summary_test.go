@@ -144,6 +144,12 @@ func TestAPassPrintsOnlyItsAnswers(t *testing.T) {
   not tested   clock faults; 70 of 75 selected fault types
 `, summaryOf(&Terminal{Brief: true, Width: func() int { return 100 }},
 		checker.Report{Verdict: record.Pass, Scope: scope}))
+
+	scope.Combinations = &record.Combinations{Episodes: 9, Reached: map[string]int{"crash+partition": 4, "crash+pause": 1}}
+	text := summaryOf(&Terminal{Brief: true, Width: func() int { return 200 }},
+		checker.Report{Verdict: record.Pass, Scope: scope})
+	require.Contains(t, text, "of 5 fault types; 9 episodes with 2 kinds of overlap\n")
+	require.Contains(t, text, "not tested   clock faults\n")
 }
 
 func TestLongLogLinesAreShortened(t *testing.T) {

@@ -39,10 +39,22 @@ func faults(r checker.Report) string {
 	if text := injected(s); text != "" {
 		parts = append(parts, text)
 	}
+	if text := episodes(s); text != "" {
+		parts = append(parts, text)
+	}
 	if len(s.Background) > 0 {
 		parts = append(parts, "background faults, which are not counted: "+strings.Join(s.Background, ", "))
 	}
 	return strings.Join(parts, "; ")
+}
+
+// episodes counts the scripts and their situations. It returns "" unless faults overlapped in a script.
+func episodes(s *record.Scope) string {
+	c := s.Combinations
+	if c == nil || c.Episodes == 0 || len(c.Reached) == 0 {
+		return ""
+	}
+	return format.Of(c.Episodes, "episode") + " with " + format.Of(len(c.Reached), "kind") + " of overlap"
 }
 
 // injected counts the injections, and names or counts their types.

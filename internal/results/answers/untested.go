@@ -40,10 +40,14 @@ func (t Test) notTested() string {
 			skipped = append(skipped, f.Fault)
 		}
 	}
-	if len(skipped) > mostNames {
-		gaps = append(gaps, fmt.Sprintf("%d of %d selected fault types", len(skipped), len(s.Skipped)+len(s.Injected)))
-	} else if len(skipped) > 0 {
+	switch {
+	case len(skipped) == 0:
+	case len(skipped) <= mostNames:
 		gaps = append(gaps, strings.Join(skipped, ", "))
+	case episodes(s) == "": // a run that plays scripts does not try to get through the fault types
+		gaps = append(gaps, fmt.Sprintf("%d of %d selected fault types", len(skipped), len(s.Skipped)+len(s.Injected)))
+	case len(gaps) == 0:
+		gaps = append(gaps, "some single faults, which the report lists")
 	}
 	if text := unseenSnapshot(s); text != "" && t.Report.Verdict == record.Pass {
 		gaps = append(gaps, text)

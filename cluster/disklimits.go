@@ -16,8 +16,8 @@ type DiskLimiter interface {
 }
 
 // SyncfsLimit applies wherever coup's file system is in use and coup cannot intercept the nodes' system calls.
-const SyncfsLimit = "On these nodes, sync(2) and syncfs(2) make nothing durable. If the program relies on them in " +
-	"place of fsync, data lost after a kill is coup's fault; run with --lose-unsynced=false to rule that out."
+const SyncfsLimit = "On these nodes, sync(2) and syncfs(2) make nothing durable. A failure after a kill is " +
+	"therefore inconclusive if the program may have called them."
 
 // InterruptedSyncLimit applies to a program that calls sync or syncfs where coup intercepts them.
 const InterruptedSyncLimit = "The program calls sync(2) or syncfs(2), which coup intercepts. Unlike the real calls, " +

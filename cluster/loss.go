@@ -21,8 +21,8 @@ type LostData struct {
 	// that did not fit.
 	Files     []LostFile `json:"files,omitempty"`
 	MoreFiles int        `json:"more_files,omitempty"`
-	// UnseenSyncs means that the node may have synced this data: it never called fsync, and coup could not see its calls
-	// of sync and syncfs.
+	// UnseenSyncs means that the node may have synced this data: coup could not follow its calls of sync and
+	// syncfs.
 	UnseenSyncs bool `json:"unseen_syncs,omitempty"`
 }
 

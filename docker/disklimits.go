@@ -34,9 +34,10 @@ func mayNeedSyncs(o cluster.Options) bool {
 	return o.LoseUnsynced && !o.Software.Traits().Failpoints // raftnode uses only fsync
 }
 
-// watchSyncs makes sync and syncfs work if the disk server can see the processes of containers.
+// watchSyncs makes sync and syncfs work if the disk server can see the processes of containers. A helper cannot, and
+// only tells whether any process of the machine has made such a call.
 func (r *run) watchSyncs(ctx context.Context, o cluster.Options) {
-	r.disks.seesSyncs = r.disks.isLocal() && mayNeedSyncs(o) && r.disks.agent.Order(ctx, "WatchSyncs") == nil
+	r.disks.seesSyncs = mayNeedSyncs(o) && r.disks.agent.Order(ctx, "WatchSyncs") == nil && r.disks.isLocal()
 }
 
 // followSyncs passes a container that has just started to the disk server.

@@ -34,6 +34,7 @@ func (b *instance) cutPower(ctx context.Context, seed *uint64) error {
 		return err
 	}
 	lost, failed := rpc.Call[cluster.LostData](ctx, b.volumes.agent, "Lose", b.volumes.name, seed)
+	lost.UnseenSyncs = lost.UnseenSyncs && mayNeedSyncs(*b.volumes.Options) && !b.volumes.seesSyncs
 	b.volumes.lost = &lost
 	return errors.Join(err, cluster.LossError(failed))
 }

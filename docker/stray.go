@@ -10,34 +10,34 @@ import (
 )
 
 // StrayFiles implements stray.Cluster.
-func (c *containers) StrayFiles(ctx context.Context, id string, since time.Time) (paths []string, err error) {
+func (c *containers) StrayFiles(ctx context.Context, id string, since time.Time) (found []stray.Change, err error) {
 	if !c.foreign() { // its root file system is read-only
 		return nil, nil
 	}
 	err = c.On(id, "search the files of", func(n *nodes.Node[*node]) (err error) {
-		paths, err = n.Host.strayFiles(ctx, since)
+		found, err = n.Host.strayFiles(ctx, since)
 		return err
 	})
-	return paths, err
+	return found, err
 }
 
 // StrayFiles implements stray.Cluster.
-func (a *attached) StrayFiles(ctx context.Context, id string, since time.Time) (paths []string, err error) {
+func (a *attached) StrayFiles(ctx context.Context, id string, since time.Time) (found []stray.Change, err error) {
 	err = a.On(id, "search the files of", func(n *nodes.Node[*guest]) error {
 		for _, p := range n.Host.parts {
 			own, err := p.strayFiles(ctx, since)
 			if err != nil {
 				return err
 			}
-			paths = append(paths, own...)
+			found = append(found, own...)
 		}
 		return nil
 	})
-	return paths, err
+	return found, err
 }
 
 // strayFiles searches a container's open files and its own file system. It finds nothing on another machine.
-func (b *instance) strayFiles(ctx context.Context, since time.Time) ([]string, error) {
+func (b *instance) strayFiles(ctx context.Context, since time.Time) ([]stray.Change, error) {
 	v, err := b.view(ctx)
 	if err != nil || v.root == "" {
 		return nil, err

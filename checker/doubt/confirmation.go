@@ -8,7 +8,7 @@ var (
 	InheritedState = define("inherited-state", "any failure of the live cluster that follows crash images",
 		"The images showed that the system recovers from files outside `{data}`, which this cluster has inherited.")
 	ProjectData = define("project-data", "a value that nobody wrote, and the other violations of its checker",
-		"The nodes changed their copies of files that the project already had, which may hold older data.")
+		"The nodes changed their copies of files that existed before the run, which may hold older data.")
 	UnconfirmedImage = define("unconfirmed-image", "a problem on a crash image",
 		"It did not recur with the whole cluster, or a harmless image fails too, and no evidence explains that.")
 )

@@ -10,5 +10,5 @@ var (
 		"The node reported it before the healed cluster had acknowledged a write.")
 	StillConverging = define("still-converging", "final reads that differ", "A failover or power loss was still going on.")
 	UnseenSyncs     = define("unseen-syncs", "any failure after a power loss",
-		"The program never called `fsync`, and coup could not intercept `sync` and `syncfs` on its machine.")
+		"The program may have called `sync` or `syncfs`, which coup could not follow on its machine.")
 )

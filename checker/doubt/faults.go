@@ -13,9 +13,11 @@ var (
 	NoEffect = define("no-effect", "an operation type that never changed anything",
 		"Each of its responses was valid.")
 	DataElsewhere = define("data-elsewhere", "a power loss that could not reach the data",
-		"No node had written to `{data}`, or none had synced it and one wrote elsewhere.")
+		"No node had written to `{data}`, or one seems to keep data elsewhere.")
 	AddedVolume = define("added-volume", "a failure that mentions a cross-device link, and outages",
 		"coup had added a volume to the image, and a file cannot be renamed into or out of it.")
+	RefusedRename = define("refused-rename", "a failure that mentions a cross-device link, and outages",
+		"coup had mounted `{data}` and the copies of your files, and a rename cannot cross or move a mount.")
 	RefusedMaintenance = define("refused-maintenance", "a maintenance operation that had worked before",
 		"It was not repeated for as long as an outage may last, or another fault was active.")
 	LostEffect = define("lost-effect", "a maintenance operation in `--faults` that no longer has a visible effect",

@@ -181,7 +181,7 @@ func (n *Node) Cut(ctx context.Context, chance *rand.Rand) error {
 		return errors.Join(err, n.disk.Keep(ctx))
 	}
 	lost, failed := n.disk.LoseAt(ctx, n.crash.watcher.TakeLoss(), chance)
-	lost.UnseenSyncs = !lost.IsZero() && n.missesSyncs() && !n.disk.SawSync()
+	lost.UnseenSyncs = !lost.IsZero() && n.missesSyncs()
 	n.lost = &lost
 	return errors.Join(err, cluster.LossError(failed))
 }

@@ -167,17 +167,14 @@ func (c *local) Unseen() []string {
 	return nil
 }
 
-// ProjectFiles returns the first few of the user's files of which a node has changed its own version.
+// ProjectFiles returns the user's files of which a node has changed its own version.
 func (c *local) ProjectFiles() (paths []string) {
-	const limit = 8
 	for _, n := range c.All() {
 		if project := n.Host.project.Load(); project != nil {
 			paths = append(paths, slices.DeleteFunc(project.Changed(), isRuntimeCache)...)
 		}
 	}
-	slices.Sort(paths)
-	paths = slices.Compact(paths)
-	return paths[:min(len(paths), limit)]
+	return paths
 }
 
 // noteOpenFiles logs the files that the run's processes have open for writing now.

@@ -174,6 +174,15 @@ func (f *follower) addAnnounced() {
 	}
 }
 
+// openUnnoticed opens a file so that reads leave its access time unchanged, which then shows whether the node reads it.
+func openUnnoticed(path string) (*os.File, error) {
+	file, err := os.OpenFile(path, os.O_RDONLY|unix.O_NOATIME, 0)
+	if errors.Is(err, unix.EPERM) { // it belongs to another user
+		return os.Open(path)
+	}
+	return file, err
+}
+
 // onFUSE reports whether a descriptor may be on coup's file system, where a read would be subject to the node's faults.
 func onFUSE(process, fd string) bool {
 	info, _ := os.ReadFile(process + "/fdinfo/" + fd)
@@ -211,7 +220,7 @@ func (f *follower) add(path, name string, isNew bool) *source {
 	if len(f.open) >= maxSilent && offset == int64(info.Size) {
 		return nil
 	}
-	file, err := os.Open(path)
+	file, err := openUnnoticed(path)
 	if err != nil {
 		gone := errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ESRCH)
 		if !gone && offset < int64(info.Size) && !isOptional(f.optional, name) {

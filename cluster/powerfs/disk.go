@@ -78,7 +78,6 @@ type Disk struct {
 	directRequests sync.Map // the write requests in progress that have O_DIRECT, by their Done channel
 	// calledSyncfs and blockedWrite record that the program has met a limit of this file system.
 	calledSyncfs, blockedWrite atomic.Bool
-	calledSync                 atomic.Bool // of any kind
 
 	// mu guards the following fields, all inodes, and the names in the backing directory. The unexported methods of
 	// Disk expect it to be held unless they say otherwise.
@@ -139,13 +138,9 @@ func (d *Disk) Limits() (limits []string) {
 	return limits
 }
 
-// SawSync reports whether the program has ever asked this file system to sync anything.
-func (d *Disk) SawSync() bool { return d.calledSync.Load() }
-
 // sync runs a sync call through the hook and the disk's faults, and then makes it take effect. n is nil for syncfs,
 // and h is nil except for a regular file. d.mu must not be held.
 func (d *Disk) sync(request context.Context, call Call, n *inode, h *handle) syscall.Errno {
-	d.calledSync.Store(true)
 	d.mu.Lock()
 	call.Dirty = d.dirty[n]
 	call.Commits = call.Dirty && !d.rules.POSIX && n.content.allocates()

@@ -17,6 +17,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/disk"
 	"coup/cluster/faultnode"
+	"coup/cluster/netns/pid1"
 	"coup/cluster/packet"
 	"coup/cluster/relay"
 	"coup/cluster/rpc"
@@ -35,6 +36,8 @@ type agent struct {
 	node occupant                       // nil before the first start
 	ours atomic.Pointer[faultnode.Node] // the same node, or nil if it is a guest
 	work string                         // its working directory; empty for the agent's
+
+	project atomic.Pointer[pid1.Overlay] // nil before the first start
 
 	server    atomic.Pointer[string] // see tree.Life
 	collected sync.Map               // by path, how many bytes of each log coup has fetched

@@ -123,6 +123,7 @@ func (a *agent) Start(ctx context.Context, id string, life int, runs *cluster.At
 	}
 	project := tree.ProtectProject(p, filepath.Join(a.directory, dataDir)+tree.CopiesSuffix, a.directory)
 	project.Durable = true // this machine may be rebooted
+	a.project.Store(&project)
 	// SIGKILL ensures that the node dies with this process, even if it is paused.
 	err := a.ours.Load().Start(ctx, tree.Life{Process: p, Node: id, Kept: kept, Before: life, Server: &a.server,
 		Dir: a.work, Project: project, In: a.onMainThread, AtItsEnd: syscall.SIGKILL, Processes: tree.Below,

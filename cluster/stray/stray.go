@@ -3,10 +3,12 @@
 package stray
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,8 +17,8 @@ import (
 
 // A Cluster is a cluster that can search for the stray files of its nodes.
 type Cluster interface {
-	// StrayFiles returns the paths of those that a node has changed since a time, as the node sees them.
-	StrayFiles(ctx context.Context, node string, since time.Time) ([]string, error)
+	// StrayFiles returns those that a node has changed since a time.
+	StrayFiles(ctx context.Context, node string, since time.Time) ([]Change, error)
 }
 
 // A File is a file that a node may have written.
@@ -36,32 +38,55 @@ var (
 // Incidental reports whether a path serves another purpose than a program's data.
 func Incidental(path string) bool { return incidental.MatchString(path) }
 
-// Changed returns the paths of the files that were modified after a time, and may hold data.
-func Changed(files []File, since time.Time) (paths []string) {
+// A Change describes a file that a node has changed.
+type Change struct {
+	Path     string    // in the node's view
+	Log      bool      // it is named like a log, and begins with messages for people
+	Head     []byte    // its first bytes
+	Accessed time.Time // see accessTime
+}
+
+// ReadBack reports whether a node may have read a file after a time, given an earlier Change for the same path. A
+// program that reads what it wrote before a restart keeps its state there, whatever the file looks like.
+//
+// A file that was replaced, or whose file system has no access times, counts as read unless it looks like a log.
+func (c Change) ReadBack(earlier Change, since time.Time) bool {
+	if c.Log {
+		return c.Accessed.After(since) && bytes.HasPrefix(c.Head, earlier.Head)
+	}
+	return c.Accessed.IsZero() || c.Accessed.After(since)
+}
+
+// Changed returns the files that were modified after a time, and may hold data.
+func Changed(files []File, since time.Time) (changes []Change) {
 	for _, f := range files {
-		if Incidental(f.Path) {
+		if Incidental(f.Path) && !strings.HasPrefix(f.Path, logs) {
 			continue
 		}
 		info, err := os.Stat(f.Local)
-		if err == nil && info.Mode().IsRegular() && info.Size() > 0 && info.ModTime().After(since) && !f.isLog() {
-			paths = append(paths, f.Path)
+		if err != nil || !info.Mode().IsRegular() || info.Size() == 0 || !info.ModTime().After(since) {
+			continue
 		}
+		c := Change{Path: f.Path, Head: f.head(), Accessed: accessTime(f.Local)}
+		isText := !slices.Contains(c.Head, 0) && nodelog.IsMessage(string(c.Head))
+		c.Log = strings.HasPrefix(f.Path, logs) || logName.MatchString(f.Path) && isText
+		changes = append(changes, c)
 	}
-	return paths
+	return changes
 }
 
-// isLog reports whether a file is named like a log, and begins with messages for people.
-func (f File) isLog() bool {
-	if !logName.MatchString(f.Path) {
-		return false
-	}
-	file, err := os.Open(f.Local)
+// logs is the directory in which every file counts as a log.
+const logs = "/var/log/"
+
+// head returns the first bytes of a file, or nil if it is unreadable. It leaves the access time unchanged.
+func (f File) head() []byte {
+	file, err := os.OpenFile(f.Local, os.O_RDONLY|noAccessTime, 0)
 	if err != nil {
-		return false
+		return nil
 	}
 	defer file.Close()
-	head, _ := io.ReadAll(io.LimitReader(file, 4<<10)) // an unreadable file may hold anything
-	return !strings.Contains(string(head), "\x00") && nodelog.IsMessage(string(head))
+	head, _ := io.ReadAll(io.LimitReader(file, 4<<10))
+	return head
 }
 
 // Open returns the files that some processes have open for writing, except for their standard streams, removed files,

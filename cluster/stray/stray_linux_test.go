@@ -1,6 +1,7 @@
 package stray
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -28,7 +29,44 @@ func TestOnlyFilesThatMayHoldNewDataAreStray(t *testing.T) {
 	for i := range files {
 		files[i].Path = "/app/" + filepath.Base(files[i].Path)
 	}
-	require.ElementsMatch(t, []string{"/app/store.log", "/app/store.db"}, Changed(files, since))
+	isLog := map[string]bool{}
+	for _, c := range Changed(files, since) {
+		isLog[c.Path] = c.Log
+	}
+	require.Equal(t, map[string]bool{"/app/store.log": false, "/app/store.db": false, "/app/app.log": true}, isLog)
+}
+
+func TestOnlyAFileThatTheNodeReadsAgainIsReadBack(t *testing.T) {
+	const text = "set the key k1 to 5\n"
+	read := func(path string) error { _, err := os.ReadFile(path); return err }
+	leave := func(string) error { return nil }
+	replace := func(path string) error {
+		return errors.Join(os.Remove(path), os.WriteFile(path, []byte("the server is ready\n"), 0o644))
+	}
+	for _, c := range []struct {
+		name, file string
+		restart    func(path string) error
+		want       bool
+	}{
+		{"data that looks like a log", "store.log", read, true},
+		{"a log", "app.log", leave, false},
+		{"a rotated log", "app.log", replace, false},
+		{"data", "store.db", read, true},
+		{"replaced data", "store.db", replace, true},
+		{"a trace", "trace.bin", leave, false},
+	} {
+		files := []File{{Path: "/app/" + c.file, Local: filepath.Join(t.TempDir(), c.file)}}
+		loss := time.Now().Add(-time.Minute)
+		written := loss.Add(-time.Minute)
+		require.NoError(t, os.WriteFile(files[0].Local, []byte(text), 0o644))
+		require.NoError(t, os.Chtimes(files[0].Local, written, written))
+		earlier := Changed(files, time.Time{})[0]
+		if earlier.Accessed.IsZero() {
+			t.Skip("the file system has no access times")
+		}
+		require.NoError(t, c.restart(files[0].Local))
+		require.Equal(t, c.want, Changed(files, time.Time{})[0].ReadBack(earlier, loss), c.name)
+	}
 }
 
 func TestOnlyCoupsOwnFUSEMountsAreWithinReach(t *testing.T) {

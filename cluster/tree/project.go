@@ -19,8 +19,8 @@ const CopiesSuffix = ".copies"
 
 var parentSteps = regexp.MustCompile(`(\.\./)+`)
 
-// ProtectProject returns the overlay that gives a node its own version of the user's project and home directory, and
-// keeps it in store. writable lists the run's own directories, which may be inside them.
+// ProtectProject returns the overlay that gives a node its own version of the user's project, home directory and
+// other lasting files, and keeps it in store. writable lists the run's own directories, which may be inside them.
 //
 // The project consists of this process's working directory and p.Project, with the repositories around them, the
 // parents that the node's settings name with "../", and the targets of the symbolic links in them.
@@ -59,18 +59,23 @@ func ProtectProject(p cluster.Process, store string, writable ...string) pid1.Ov
 			o.Protected = append(o.Protected, path)
 		}
 	}
-	if home != "" && !isInside(home, o.Protected...) {
-		if temp := realPath(os.TempDir()); isInside(temp, home) && !isInside(temp, o.Protected...) {
+	for _, temp := range []string{realPath(os.TempDir()), realPath("/var/tmp")} {
+		if temp != "" && !isInside(temp, o.Protected...) && !isInside(home, temp) {
 			own = append(own, temp) // nodes and clients share files there, as they do in /tmp
 		}
+	}
+	if home != "" && !isInside(home, o.Protected...) {
 		// The project keeps its own overlay, which may be possible where one for the home directory is not. Remote file
 		// systems stay read-only, because a look at them may block.
-		mounts := slices.DeleteFunc(pid1.MountPoints("fuse", "autofs", "nfs", "cifs", "smb"), func(path string) bool {
+		mounts := slices.DeleteFunc(pid1.MountPoints(remoteTypes...), func(path string) bool {
 			return path == home || !isInside(path, home) || isInside(path, o.Protected...) || isInside(path, own...) ||
 				realPath(path) == ""
 		})
 		o.Protected = slices.Concat(o.Protected, mounts, []string{home})
 	}
+	o.Protected = append(o.Protected, slices.DeleteFunc(slices.Clone(machineDirs()), func(dir string) bool {
+		return isInside(dir, o.Protected...) || isInside(dir, own...)
+	})...)
 	for _, dir := range own {
 		holdsProject := slices.ContainsFunc(slices.Concat(paths, o.Protected), func(path string) bool {
 			return isInside(path, dir)

@@ -83,6 +83,24 @@ func TestANodeChangesOnlyItsOwnVersionOfTheProject(t *testing.T) {
 	require.Equal(t, before, project.Snapshot(t, root))
 }
 
+// Catches a node that writes in place to a directory of the machine, and one that cannot share a temporary file.
+func TestANodeChangesOnlyItsOwnVersionOfTheMachine(t *testing.T) {
+	needCopies(t)
+	root, err := os.MkdirTemp("/var/lib", "coup-test-")
+	if err != nil {
+		t.Skip("needs root: ", err)
+	}
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(root)) })
+	project.Write(t, root, "store.log")
+	before, n1, shared := project.Snapshot(t, root), t.TempDir(), filepath.Join(t.TempDir(), "token")
+	p := script(": > " + shared + "; cd " + root + "; mkdir -p new; echo more >> store.log; exit $(grep -c . store.log)")
+	require.Equal(t, "exit status 2", runScript(t, n1, 0, p).Exit)
+	require.Equal(t, "exit status 3", runScript(t, n1, 1, p).Exit)
+	require.Equal(t, "exit status 2", runScript(t, t.TempDir(), 0, p).Exit)
+	require.Equal(t, before, project.Snapshot(t, root))
+	require.FileExists(t, shared)
+}
+
 // The results are usually inside the project, and over SSH so are the node's data and its changes.
 func TestTheRunsDirectoriesInsideTheProjectStayWritable(t *testing.T) {
 	root := t.TempDir()

@@ -217,6 +217,7 @@ func (k *diskServer) Release(_ context.Context, container string) error {
 }
 
 // Lose discards the unsynced data of a container that has exited. If seed is not nil, it selects data that survives.
+// It sets UnseenSyncs as if FollowSyncs had not been called.
 func (k *diskServer) Lose(ctx context.Context, container string, seed *uint64) (all cluster.LostData, err error) {
 	var chance *rand.Rand
 	if seed != nil {
@@ -234,6 +235,7 @@ func (k *diskServer) Lose(ctx context.Context, container string, seed *uint64) (
 		}
 		all.Add(lost)
 	}
+	all.UnseenSyncs = !all.IsZero() && (k.machineSyncs == nil || k.machineSyncs.Count() != s.machineSyncs)
 	return all, nil
 }
 

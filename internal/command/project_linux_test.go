@@ -90,6 +90,50 @@ client = [%[3]q, "client"]`, repository, port, store, c.data))
 	}
 }
 
+// Catches a build or a run in Docker that changes, adds or removes a file of the user's project.
+func TestARunLeavesTheProjectAloneInDocker(t *testing.T) {
+	p := newComposeProject(t)
+	project.Write(t, p.dir, "store.log", "conf/store.ini")
+	p.put(".dockerignore", "store.log\n")
+	p.put("Dockerfile", "FROM scratch\nLABEL test="+p.name+"\nWORKDIR /app\nCOPY . .\nENTRYPOINT [\"/app/store\"]\n")
+	p.define("build = \".\"\nnodes = 1")
+	before := project.Snapshot(t, p.dir)
+	for _, signal := range []syscall.Signal{0, syscall.SIGINT} {
+		code, output := p.run(signal, "--faults", "kill-all", "--duration", "3s", "--interval", "1s")
+		require.Contains(t, []int{0, 2}, code, output) // so short a run may test too little
+		require.Contains(t, output, "fault  ")
+		require.NoError(t, os.RemoveAll(filepath.Join(p.dir, "results")))
+		require.Equal(t, before, project.Snapshot(t, p.dir))
+	}
+}
+
+// Catches a pass for a store that syncs another file than its data, which looks like a log, and a doubt about a store
+// that only logs to such a file.
+func TestAStoreThatRecoversFromAStrayFileDoesNotPassInNamespaces(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts real clusters")
+	}
+	store := filepath.Join(t.TempDir(), "mortal")
+	out, err := exec.Command("go", "build", "-C", root, "-o", store, "./internal/command/testdata/mortal").CombinedOutput()
+	require.NoError(t, err, string(out))
+	for mode, doubted := range map[string]bool{"logs": false, "replays": true} {
+		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
+			run := exec.Command("coup", strings.Fields("run --env netns --nodes 1 --workers 1 --rate 50 --warm-up 1s "+
+				"--faults kill-all --duration 3s --interval 1s")...)
+			run.Dir = t.TempDir()
+			put(t, filepath.Join(run.Dir, "coup.toml"),
+				fmt.Sprintf("start = [%q, %q, '{data}', ':{port}']\nclient = [%[1]q, 'client']", store, mode))
+			output := runUntil(t, run, false)
+			if strings.Contains(output, "netns cannot be used here") || strings.Contains(output, "missing fsync would pass") {
+				t.Skip(output)
+			}
+			require.Contains(t, []int{0, 2}, run.ProcessState.ExitCode(), output)
+			require.Equal(t, doubted, strings.Contains(output, "server.log"), output)
+		})
+	}
+}
+
 // publicDir returns a temporary directory that every user can read.
 func publicDir(t *testing.T) string {
 	dir, err := os.MkdirTemp("/tmp", "project-")

@@ -30,8 +30,9 @@ func doubtUnseenSyncs(events []nemesis.Event, report *checker.Report) {
 		for _, process := range e.Processes {
 			if process.Lost != nil && process.Lost.UnseenSyncs {
 				castDoubt(report, func(r record.Reason) bool { return mayFollow(r, e.Start) }, doubt.UnseenSyncs,
-					"The program never called fsync, and coup cannot see sync(2) or syncfs(2) on this machine. If the "+
-						"program relies on those, run with --lose-unsynced=false.")
+					"The program may have called sync(2) or syncfs(2), which coup cannot follow here. Repeat the run with "+
+						"--env netns on amd64 or arm64, as root on the Docker host without --disk-helper, or with "+
+						"--lose-unsynced=false.")
 				return
 			}
 		}

@@ -46,7 +46,7 @@ func Verdict(ctx context.Context, r rundir.Record, o Options) Result {
 	}
 	report := check(ctx, evidence, options)
 	doubtProjectData(r.Info.ProjectFiles, &report)
-	doubtAddedVolumes(r.Info.AddedVolumes, &report)
+	doubtRefusedRenames(r.Info, &report)
 	DoubtInherited(r.Info.Inherited, &report)
 	doubtCopiedProgram(r.Info.CopiedProgram, evidence.Incidents, &report)
 	doubtUnseenSyncs(r.Faults, &report)

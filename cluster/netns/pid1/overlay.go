@@ -165,6 +165,11 @@ func (m *mounter) protect(path string) error {
 	defer release()
 	m.count++
 	work := filepath.Join(m.Store, "work", strconv.Itoa(m.count))
+	defer func() {
+		// The kernel leaves a directory that its owner cannot empty, and in it a mark that would prevent the next mount.
+		_ = os.Chmod(filepath.Join(work, "work"), 0o700)
+		_ = os.RemoveAll(filepath.Join(work, "work", "incompat"))
+	}()
 	isUnlistedMount := slices.Contains(m.mounts, path) && !slices.Contains(m.Protected, path)
 	if isUnlistedMount || m.copyOnWrite(path, work) != nil {
 		if !isUnlistedMount && slices.ContainsFunc(m.mounts, inside) && m.protectEntries(path) == nil {
@@ -192,9 +197,6 @@ func (m *mounter) protect(path string) error {
 			return err
 		}
 	}
-	// The kernel leaves a directory that its owner cannot empty, and in it a mark that would prevent the next mount.
-	_ = os.Chmod(filepath.Join(work, "work"), 0o700)
-	_ = os.RemoveAll(filepath.Join(work, "work", "incompat"))
 	return nil
 }
 

@@ -20,9 +20,16 @@ import (
 type architecture struct {
 	audit                          uint32
 	seccomp, syncfs, syncFileRange uintptr
+	audit32, syncfs32              uint32 // for 32-bit programs
 }
 
-var architectures = map[string]architecture{"amd64": {0xc000003e, 317, 306, 277}, "arm64": {0xc00000b7, 277, 267, 84}}
+// sync32 is the number of sync for 32-bit programs, on both architectures.
+const sync32 = 36
+
+var architectures = map[string]architecture{
+	"amd64": {0xc000003e, 317, 306, 277, 0x40000003, 344},
+	"arm64": {0xc00000b7, 277, 267, 84, 0x40000028, 373},
+}
 
 const (
 	setModeFilter = 1
@@ -78,8 +85,19 @@ func intercept(dir, attribute string, ownProc bool, writes *writeWatch) error {
 	if !ok {
 		return errors.ErrUnsupported
 	}
-	filter := []syscall.SockFilter{{Code: load, K: archOffset}, {Code: equals, K: arch.audit, Jt: 1}, allow,
-		{Code: load, K: callOffset}}
+	filter := []syscall.SockFilter{{Code: load, K: archOffset}}
+	if attribute != "" {
+		filter = append(filter, []syscall.SockFilter{
+			{Code: equals, K: arch.audit32, Jf: 5},
+			{Code: load, K: callOffset},
+			{Code: equals, K: sync32, Jt: 1},
+			{Code: equals, K: arch.syncfs32, Jf: 1},
+			notify,
+			allow,
+		}...)
+	}
+	filter = append(filter, []syscall.SockFilter{{Code: equals, K: arch.audit, Jt: 1}, allow,
+		{Code: load, K: callOffset}}...)
 	filter = append(filter, signalFilter...)
 	if writes != nil {
 		filter = append(filter, writes.filter()...)
@@ -108,13 +126,20 @@ func intercept(dir, attribute string, ownProc bool, writes *writeWatch) error {
 	}
 	signals := &signalWatch{sent: map[int]map[int]bool{}}
 	go func() {
+		usesSync := false
 		for {
 			var n notification
 			_, _, errno := syscall.Syscall(syscall.SYS_IOCTL, listener, ioctlReceive, uintptr(unsafe.Pointer(&n)))
 			switch errno {
 			case 0:
+				if n.arch == arch.audit32 && n.call == sync32 {
+					n.call = syscall.SYS_SYNC
+				} else if n.arch == arch.audit32 {
+					n.call = uint32(arch.syncfs)
+				}
 				switch n.call {
 				case syscall.SYS_SYNC, uint32(arch.syncfs):
+					usesSync = usesSync || n.call == syscall.SYS_SYNC
 					go arch.serve(listener, n, dir, attribute, ownProc)
 				case syscall.SYS_KILL, syscall.SYS_TKILL, syscall.SYS_TGKILL, syscall.SYS_RT_SIGQUEUEINFO,
 					sysPidfdSendSignal:
@@ -122,7 +147,11 @@ func intercept(dir, attribute string, ownProc bool, writes *writeWatch) error {
 				default:
 					go writes.serve(listener, n)
 				}
-			case syscall.EINTR, syscall.ENOENT: // ENOENT: the caller was interrupted
+			case syscall.EINTR:
+			case syscall.ENOENT: // a signal has interrupted some call, and sync cannot report that
+				if usesSync {
+					go arch.sync(dir, attribute)
+				}
 			default:
 				_ = syscall.Close(int(listener)) // the calls now fail, and do not hang
 				return

@@ -34,12 +34,14 @@ func addHint(reason *record.Reason, hint string) {
 var crossDevice = regexp.MustCompile(`(?i)cross-device link|\bEXDEV\b|CrossesDevices`)
 
 const impossibleRename = "coup's mounts may have prevented a rename. The node's data is on a file system of its own, " +
-	"and outside containers, the overlay that protects your project and home directory cannot rename an existing " +
+	"and outside containers, the overlay that protects your files cannot rename an existing " +
 	"directory. Use `mv`, which copies instead, or keep both paths in {data}."
 
-// hintAtRename adds a hint to the reason for an exit after a rename that may work without coup.
+// hintAtRename adds a hint to the reason for an exit after a rename that may work without coup. A violation needs none,
+// because the judge puts it in doubt.
 func hintAtRename(reason *record.Reason, e *exit) {
-	if slices.ContainsFunc(e.Log[max(0, len(e.Log)-tailLines):], crossDevice.MatchString) {
+	if reason.Verdict != record.Violation &&
+		slices.ContainsFunc(e.Log[max(0, len(e.Log)-tailLines):], crossDevice.MatchString) {
 		addHint(reason, impossibleRename)
 	}
 }

@@ -81,6 +81,8 @@ type Info struct {
 	ProjectFiles []string `json:"project_files,omitempty"`
 	// AddedVolumes lists the directories of the nodes' image that coup has made volumes.
 	AddedVolumes []string `json:"added_volumes,omitempty"`
+	// OwnMounts means that coup started the nodes with mounts that they would not have otherwise, such as {data}.
+	OwnMounts bool `json:"own_mounts,omitempty"`
 	// CopiedProgram is when a soak first started its copy of a changed program, if that was during this run.
 	CopiedProgram time.Duration `json:"copied_program_ns,omitempty"`
 	// LogSizes holds, by fault ID and path, the length of each node's log once the fault had been injected. It is empty

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -168,8 +169,12 @@ func (r *running) finishLogs() (n int) {
 		r.info.Scope.Note(c.Unseen()...)
 	}
 	if c, ok := r.cluster.(interface{ ProjectFiles() []string }); ok {
-		r.info.ProjectFiles = c.ProjectFiles()
+		const listed = 8
+		paths := slices.Compact(slices.Sorted(slices.Values(c.ProjectFiles())))
+		r.info.ProjectFiles = paths[:min(len(paths), listed)]
 	}
+	r.info.OwnMounts = r.cluster != nil && r.System.Traits().Attached == nil &&
+		slices.Contains([]string{"netns", "hosts", "docker"}, r.cluster.Environment())
 	if c, ok := r.cluster.(interface{ AddedVolumes() []string }); ok {
 		r.info.AddedVolumes = c.AddedVolumes()
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -35,12 +36,16 @@ func (s Setup) noteUnsyncedKept(scope *record.Scope) {
 
 // diskUse finds out whether a run's power losses could touch any data. They cannot if the nodes keep their data outside
 // the data directory. Nodes often write something there when they start, such as a lock file, so it counts only the
-// writes between the start of the workload and the first fault. Those may still be only a log, so if none of them was
-// synced, it also looks for data elsewhere.
+// writes between the start of the workload and the first fault. Those may still be only a part of the data, so it also
+// looks for files that the warm-up has changed elsewhere.
 type diskUse struct {
 	began time.Time         // of the workload
 	syncs map[string]uint64 // on each node's data directory at that time
-	stray []string          // files out of reach that changed during a warm-up without a sync
+
+	outside   map[string][]stray.Change // by node, the files out of reach that changed during the warm-up
+	stray     []string                  // the paths of those that seem to hold data
+	readBack  bool                      // the evidence is that a node read them after a power loss
+	firstLoss map[string]time.Time      // by node, when it first lost power
 
 	before, after map[string]uint64 // mutating calls on each node's data directory at these two times, if they were read
 	watched       bool              // the workload has begun, on a cluster whose disks count calls
@@ -91,7 +96,8 @@ func (r *running) watchDiskUse(t record.Timeline) {
 	if t.Load == 0 || r.info.Timeline.Load > 0 || !counts || r.System.Traits().Failpoints {
 		return
 	}
-	r.disks = diskUse{began: time.Now(), watched: true}
+	r.disks = diskUse{began: time.Now(), watched: true, outside: map[string][]stray.Change{},
+		firstLoss: map[string]time.Time{}}
 	r.disks.before, r.disks.syncs = r.diskCounts()
 	if r.Options.DataOutOfReach {
 		r.disks.obstacle = r.Options.PowerLossObstacle
@@ -113,27 +119,51 @@ func (r *running) usesDisks() bool {
 	return grew(r.disks.before, changes)
 }
 
-// findStrayData looks for data that a power loss cannot reach, at the end of the warm-up. A node that has synced its
-// data directory needs what it keeps there, so other files do not matter then.
-func (r *running) findStrayData() {
+// strayFiles returns the files out of reach that a node has changed since the workload began.
+func (r *running) strayFiles(node string) []stray.Change {
 	c, searches := r.cluster.(stray.Cluster)
-	if !searches || len(r.disks.syncs) == 0 || r.disks.faulted {
-		return
-	}
-	if _, syncs := r.diskCounts(); grew(r.disks.syncs, syncs) {
-		return
+	if !searches {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), diskPatience)
 	defer cancel()
+	files, err := c.StrayFiles(ctx, node, r.disks.began)
+	if err != nil {
+		record.Warn(&r.info.Scope, fmt.Sprintf("coup could not look for data outside the data directory: %v.", err))
+	}
+	return files
+}
+
+// findStrayData looks for data that a power loss cannot reach, at the end of the warm-up. If no node has synced its
+// data directory, any file but a log may be the data. Otherwise, findRecoveredData decides.
+func (r *running) findStrayData() {
+	if len(r.disks.syncs) == 0 || r.disks.faulted {
+		return
+	}
+	_, syncs := r.diskCounts()
 	for _, node := range names(r.cluster) {
-		files, err := c.StrayFiles(ctx, node, r.disks.began)
-		if err != nil {
-			record.Warn(&r.info.Scope, fmt.Sprintf("coup could not look for data outside the data directory: %v.", err))
+		r.disks.outside[node] = r.strayFiles(node)
+		for _, file := range r.disks.outside[node] {
+			if !file.Log && !grew(r.disks.syncs, syncs) {
+				r.disks.stray = append(r.disks.stray, file.Path)
+			}
 		}
-		if len(files) > 0 {
-			slices.Sort(files)
-			r.disks.stray = slices.Compact(files)
-			return
+	}
+}
+
+// findRecoveredData looks for files out of reach that a node wrote during the warm-up, and read after a power loss.
+func (r *running) findRecoveredData() {
+	for _, node := range slices.Sorted(maps.Keys(r.disks.firstLoss)) {
+		earlier := r.disks.outside[node]
+		if len(earlier) == 0 || len(r.disks.stray) > 0 || !slices.Contains(names(r.cluster), node) {
+			continue
+		}
+		for _, file := range r.strayFiles(node) {
+			i := slices.IndexFunc(earlier, func(c stray.Change) bool { return c.Path == file.Path })
+			if i >= 0 && file.ReadBack(earlier[i], r.disks.firstLoss[node]) {
+				r.disks.stray = append(r.disks.stray, file.Path)
+				r.disks.readBack = true
+			}
 		}
 	}
 }
@@ -145,7 +175,10 @@ func (r *running) Fault(e nemesis.Event) error {
 			r.disks.after, _ = r.diskCounts()
 		}
 		off := 0
-		for _, process := range e.Processes {
+		for node, process := range e.Processes {
+			if process.Lost != nil && r.disks.firstLoss[node].IsZero() {
+				r.disks.firstLoss[node] = r.clock.Add(e.Start)
+			}
 			if process.Lost != nil || r.disks.obstacle != "" && process.State == "dead" {
 				off++
 			}
@@ -181,8 +214,13 @@ func (d diskUse) report(info *rundir.Info, nodes int, services bool) {
 	if len(d.stray) > 0 {
 		const listed = 3
 		place := cmp.Or(d.place, "{data}")
-		why = "a node wrote to " + strings.Join(d.stray[:min(len(d.stray), listed)], " and ") +
-			", which a power loss does not reach, and no node synced a file in " + place + " before the first fault."
+		evidence := "no node synced a file in " + place + " before the first fault."
+		if d.readBack {
+			evidence = "may have recovered from there after a kill."
+		}
+		paths := slices.Compact(slices.Sorted(slices.Values(d.stray)))
+		why = "a node wrote to " + strings.Join(paths[:min(len(paths), listed)], " and ") +
+			", which a power loss does not reach, and " + evidence
 		remedy = "Make the nodes keep their data in " + place + ", or test " + plainKills
 	}
 	if d.obstacle != "" {

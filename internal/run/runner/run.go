@@ -246,6 +246,7 @@ func (r *running) note(l *loop) {
 	if r.earlier == nil { // in a Session, the next run continues the work of the schedule
 		record.AddNotes(&r.info.Scope, record.NoteSchedule, l.summary().Notes...)
 	}
+	r.findRecoveredData()
 	r.disks.report(&r.info, r.Options.Nodes, len(l.traits.Services) > 0)
 	r.selfExits = l.exits.selfExits
 }

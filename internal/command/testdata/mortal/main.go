@@ -8,6 +8,8 @@
 //	leaves    like quits, but with exit code 0
 //	unable    never starts
 //	fragile   does not start again if its first start was interrupted
+//	logs      also describes each write in server.log, in its working directory
+//	replays   like logs, but recovers from that file, which it never syncs
 //
 // With "parent" before the mode, it runs under a parent process that restarts it. With "workers", it also keeps
 // starting short-lived children. With the single argument "client", it is the client program.
@@ -79,6 +81,21 @@ func initialize(dir string) {
 
 type change struct{ Key, Value string }
 
+const message = "the client has set %q to %q\n"
+
+// replay returns the values that server.log describes.
+func replay() map[string]string {
+	values := map[string]string{}
+	text, _ := os.ReadFile("server.log")
+	for line := range strings.Lines(string(text)) {
+		var c change
+		if _, err := fmt.Sscanf(line, message, &c.Key, &c.Value); err == nil {
+			values[c.Key] = c.Value
+		}
+	}
+	return values
+}
+
 func serve(how, dir, at string) {
 	if how == "fragile" {
 		initialize(filepath.Join(dir, "tables"))
@@ -94,6 +111,15 @@ func serve(how, dir, at string) {
 			break
 		}
 		values[c.Key] = c.Value
+	}
+	var messages io.Writer = io.Discard
+	if how == "replays" {
+		values = replay()
+	}
+	if how == "logs" || how == "replays" {
+		if messages, err = os.OpenFile("server.log", os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644); err != nil {
+			end(1, err.Error())
+		}
 	}
 	again := len(values) > 0
 	if again && how == "refuses" {
@@ -127,6 +153,7 @@ func serve(how, dir, at string) {
 			if json.NewEncoder(log).Encode(c) != nil || log.Sync() != nil {
 				end(1, "the write may be lost")
 			}
+			fmt.Fprintf(messages, message, c.Key, c.Value)
 			values[c.Key] = c.Value
 		}
 	})

@@ -350,7 +350,15 @@ func (m Executor) Dismiss(ctx context.Context, id string, end func(context.Conte
 	if err != nil && !errors.Is(err, os.ErrProcessDone) { // it may have exited in the meantime
 		return err
 	}
+	m.forbidExit(id)
 	return m.Cluster.(cluster.Grower).Remove(ctx, id, wipe)
+}
+
+// forbidExit ends the permit that a removal has given a node, if that covers any exit.
+func (m Executor) forbidExit(id string) {
+	if e, can := m.Cluster.(cluster.ExitExplainer); can && RemovalStops(m.Cluster) {
+		e.ExpectExit(id, "")
+	}
 }
 
 // Heal implements Installed. It verifies that a majority agrees on the original members, that the removed nodes are
@@ -395,6 +403,9 @@ func (r *membershipFault) back(ctx context.Context) error {
 		}
 		if err := r.order(ctx, id, true); err != nil {
 			return err
+		}
+		if slices.Contains(r.Remove, id) {
+			r.forbidExit(id)
 		}
 	}
 	for _, id := range Without(IDs(r.Cluster), r.before...) {

@@ -48,6 +48,9 @@ type adminClients struct {
 	violation error
 	differing disagreements
 	permanent []string // the nodes that remain voters throughout
+	farewell  string   // if set, replaces the software's words with which a removed node may exit
+	// leaderLists means that only the leader lists the members, so that the errors of other nodes do not matter.
+	leaderLists bool
 
 	mu           sync.Mutex
 	history      membership.History
@@ -88,6 +91,14 @@ func (a *adminClients) now() time.Duration { return time.Since(a.origin) }
 // stopsWhenRemoved reports whether a removed node can rejoin only with an empty disk.
 func (a *adminClients) stopsWhenRemoved() bool {
 	return rejoinsEmpty(a.software) || a.software.AddedFirst() || a.features.JoinsOnStart
+}
+
+// allowExit lets a node exit as a removed one does.
+func (a *adminClients) allowExit(id string) {
+	words := cmp.Or(a.farewell, a.software.Farewell())
+	if e, ok := a.nodes.(cluster.ExitExplainer); ok && words != "" {
+		e.ExpectExit(id, words)
+	}
 }
 
 func (a *adminClients) mayStillChange() bool { return time.Now().Before(a.pendingUntil) }
@@ -168,8 +179,8 @@ func (a *adminClients) send(ctx context.Context, client int, node string, change
 	admin, nodes := a.connect()
 	defer admin.Close()
 	for _, c := range changes {
-		if e, ok := a.nodes.(cluster.ExitExplainer); ok && c.op == membership.Remove && rejoinsEmpty(a.software) {
-			e.ExpectExit(c.member, a.software.Farewell())
+		if c.op == membership.Remove {
+			a.allowExit(c.member)
 		}
 	}
 	invoked := a.now()
@@ -291,7 +302,7 @@ func (a *adminClients) currentMembers(ctx context.Context) (membership.Request, 
 			mu.Lock()
 			defer mu.Unlock()
 			listings[i], failures[i] = listing, err
-			if _, unsettled := agreedListing(listings, failures); first && err == nil || unsettled == nil {
+			if _, unsettled := agreedListing(listings, failures, a.leaderLists); first && err == nil || unsettled == nil {
 				cancel()
 			}
 		})
@@ -301,17 +312,34 @@ func (a *adminClients) currentMembers(ctx context.Context) (membership.Request, 
 	if i := slices.Index(failures, nil); first && i >= 0 {
 		return listings[i], nil
 	}
-	listing, err := agreedListing(listings, failures)
+	listing, err := agreedListing(listings, failures, a.leaderLists)
 	if err == nil {
 		listing.Invoke, listing.Return, listing.Consistency = begun, a.now(), membership.Converged
 	}
 	return listing, err
 }
 
+// onlyLeaderLists reports whether one node lists the members, and all others reject that request although they work.
+func (a *adminClients) onlyLeaderLists(ctx context.Context, s *Scene) bool {
+	var listers []string
+	for _, node := range IDs(a.nodes) {
+		request, err := a.list(ctx, node)
+		if err == nil {
+			listers = append(listers, node)
+			continue
+		}
+		if _, down := s.Status(ctx, node); down != nil || request.Return-request.Invoke > listTimeout/2 {
+			return false
+		}
+	}
+	return len(listers) == 1 && (!cluster.TraitsOf(a.nodes).Leader || slices.Equal(listers, s.View.Leaders(ctx)))
+}
+
 var errPending = errors.New("the node has not responded yet")
 
 // agreedListing returns a voter's listing that all of its voters have returned. failures holds the error of each node.
-func agreedListing(listings []membership.Request, failures []error) (membership.Request, error) {
+// If leaderLists is set, only the voters that return a listing must agree.
+func agreedListing(listings []membership.Request, failures []error, leaderLists bool) (membership.Request, error) {
 	var disagreement error
 	for _, listing := range listings {
 		if listing.Listed == nil {
@@ -321,9 +349,7 @@ func agreedListing(listings []membership.Request, failures []error) (membership.
 		for i, other := range listings {
 			switch {
 			case !slices.Contains(listing.Listed.Voters, other.Node): // some systems send learners nothing
-			case resultOf(failures[i]) == membership.Refused:
-				err = fmt.Errorf("%w; every voter must list the members, unless the system declares linearizable_list",
-					failures[i])
+			case leaderLists && failures[i] != nil && failures[i] != errPending:
 			case failures[i] != nil:
 				err = failures[i]
 			case !other.Listed.Equal(*listing.Listed):

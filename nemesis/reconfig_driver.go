@@ -173,14 +173,21 @@ func (r *reconfiguration) attack(ctx context.Context, begun time.Time) error {
 	return r.playEpisode(ctx)
 }
 
+var errOtherVoters = errors.New("the nodes are")
+
 // checkInitial returns an error unless exactly the running nodes are voters.
 func (r *reconfiguration) checkInitial(ctx context.Context) error {
+	r.leaderLists = false
 	listing, err := r.currentMembers(ctx)
+	if err != nil && r.onlyLeaderLists(ctx, r.scene) {
+		r.leaderLists = true
+		listing, err = r.currentMembers(ctx)
+	}
 	if err != nil {
 		return err
 	}
 	if !listing.Listed.Equal(membership.Config{Voters: r.original}) {
-		return fmt.Errorf("%s lists %s, but the nodes are %v", listing.Node, listing.Listed, r.original)
+		return fmt.Errorf("%s lists %s, but %w %v", listing.Node, listing.Listed, errOtherVoters, r.original)
 	}
 	r.history.Initial, r.config, r.settled = *listing.Listed, *listing.Listed, true
 	return nil
@@ -204,15 +211,7 @@ func (r *reconfiguration) chooseMovable(ctx context.Context) error {
 	}
 	var started []cluster.Node
 	for range spares {
-		var spare cluster.Node
-		var err error
-		if r.software.AddedFirst() || r.features.JoinsOnStart {
-			if spare, err = cluster.Reserve(ctx, r.grower); err == nil {
-				r.offline[spare.ID] = spare
-			}
-		} else {
-			spare, err = r.grower.Add(ctx, "")
-		}
+		spare, err := r.prepareSpare(ctx)
 		if err != nil {
 			return fmt.Errorf("start a spare node: %w", err)
 		}
@@ -220,6 +219,18 @@ func (r *reconfiguration) chooseMovable(ctx context.Context) error {
 		started = append(started, spare)
 	}
 	return r.awaitJoinable(ctx, started)
+}
+
+// prepareSpare starts a new node, or only reserves it if its start depends on its membership.
+func (r *reconfiguration) prepareSpare(ctx context.Context) (cluster.Node, error) {
+	if !r.software.AddedFirst() && !r.features.JoinsOnStart {
+		return r.grower.Add(ctx, "")
+	}
+	spare, err := cluster.Reserve(ctx, r.grower)
+	if err == nil {
+		r.offline[spare.ID] = spare
+	}
+	return spare, err
 }
 
 // awaitJoinable waits until spare nodes, which start up side by side, can be added.
@@ -337,6 +348,7 @@ func (r *reconfiguration) matchProcess(ctx context.Context, id string) error {
 	}
 	if member && !r.mayStillChange() {
 		delete(r.removeSent, id)
+		r.forbidExit(id)
 	}
 	if _, running := r.runningNode(id); running && member && !r.removeSent[id] {
 		if err := r.Revive(ctx, id); err != nil {

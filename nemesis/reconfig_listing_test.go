@@ -6,15 +6,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/cluster"
 	"coup/history/membership"
 )
 
-func TestAListingThatOnlyTheLeaderGivesNamesTheSetting(t *testing.T) {
-	listings := []membership.Request{{Node: "n1", Listed: &membership.Config{Voters: []string{"n1", "n2"}}}, {Node: "n2"}}
-	_, err := agreedListing(listings, []error{nil, &cluster.RefusedError{Err: errors.New("not leader")}})
-	require.ErrorContains(t, err, "not leader; every voter must list the members, unless the system declares linearizable_list")
-
-	_, err = agreedListing(listings, []error{nil, errors.New("timeout")})
-	require.EqualError(t, err, "timeout")
+func TestFollowersMayFailToListOnlyIfTheLeaderAloneLists(t *testing.T) {
+	voters := &membership.Config{Voters: []string{"n1", "n2"}}
+	listings, refusal := []membership.Request{{Node: "n1", Listed: voters}, {Node: "n2"}}, errors.New("not leader")
+	_, err := agreedListing(listings, []error{nil, refusal}, false)
+	require.ErrorIs(t, err, refusal)
+	_, err = agreedListing(listings, []error{nil, refusal}, true)
+	require.NoError(t, err)
+	_, err = agreedListing(listings, []error{nil, errPending}, true)
+	require.ErrorIs(t, err, errPending)
+	listings[1].Listed = &membership.Config{Voters: []string{"n1", "n2", "n3"}}
+	_, err = agreedListing(listings, []error{nil, nil}, true)
+	require.ErrorContains(t, err, "but n2 lists", "two leaders must agree")
 }

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"sync"
+	"time"
 
 	"coup/cluster"
 	"coup/nemesis/witness"
@@ -212,7 +213,8 @@ func (a administrator) resolve(names []string) (ids []string, err error) {
 }
 
 // Members implements cluster.Administrator. Without a linearizable listing, agreed means that a majority of the listed
-// voters report the same voters.
+// voters report the same voters. Many systems list members only at the leader, so if no other node lists any, those
+// that run and reject the request count too.
 func (a administrator) Members(ctx context.Context, node string, agreed bool) ([]string, error) {
 	listed, err := a.List(ctx, node)
 	if err != nil || !agreed || a.api.LinearizableList {
@@ -222,26 +224,42 @@ func (a administrator) Members(ctx context.Context, node string, agreed bool) ([
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var mu sync.Mutex
-	count := 0
+	const promptly = time.Second // a paused node accepts connections too
+	count, rejected, differs, begun := 0, 0, false, time.Now()
 	for _, voter := range listed.Voters {
 		group.Go(func() {
 			other, err := a.List(ctx, voter)
+			rejects := err != nil && time.Since(begun) < promptly && a.runs(ctx, voter)
+			mu.Lock()
+			defer mu.Unlock()
+			if rejects {
+				rejected++
+			} else if err == nil && !slices.Equal(other.Voters, listed.Voters) {
+				differs = true
+			}
 			if err != nil || !slices.Equal(other.Voters, listed.Voters) {
 				return
 			}
-			mu.Lock()
-			defer mu.Unlock()
 			if count++; 2*count > len(listed.Voters) {
 				cancel() // do not wait for a paused node
 			}
 		})
 	}
 	group.Wait()
+	if count == 1 && !differs && slices.Contains(listed.Voters, node) {
+		count += rejected
+	}
 	if 2*count <= len(listed.Voters) {
 		return nil, fmt.Errorf("list members at %s: only %d of the voters %v report the same voters", node, count,
 			listed.Voters)
 	}
 	return listed.Voters, nil
+}
+
+// runs reports whether a node accepts connections.
+func (a administrator) runs(ctx context.Context, id string) bool {
+	node, err := Find(a.nodes, id)
+	return err == nil && ObservePort(ctx, node).Error == ""
 }
 
 func (a administrator) change(ctx context.Context, node, operation string, member cluster.Node,

@@ -75,6 +75,9 @@ func (p *pace) turn(now time.Duration, generate func(process int) Op) Next {
 		return Next{Kind: Wait, At: p.options.Until}
 	}
 	interval, slack := p.interval(), timerSlack
+	if factor := p.options.RateFactor; factor != nil {
+		interval = time.Duration(float64(interval) / *factor)
+	}
 	if p.burst {
 		slack = burstSlack
 	}

@@ -17,8 +17,10 @@ var (
 	MachineResources = define("machine-resources", "an exit or a logged crash",
 		"The machine killed the node or denied it a resource, and the node went on to serve.")
 	ServedAgain = define("served-again", "an exit without a crash, during a fault or a start", "The node served again.")
-	EndedEarly  = define("no-time-to-restart", "an exit without a crash", "The run ended before the node could serve again.")
-	WrongClock  = define("wrong-clock", "an exit, or an abort of a child process",
+	SpareExit   = define("spare-exit", "an exit of a node that a fault had added",
+		"It had never served, so the way it was started may be wrong.")
+	EndedEarly = define("no-time-to-restart", "an exit without a crash", "The run ended before the node could serve again.")
+	WrongClock = define("wrong-clock", "an exit, or an abort of a child process",
 		"The node's clock was wrong, but it gave another reason, or no `max_clock_offset` is declared.")
 	UnseenSender = define("unseen-sender", "an abort of a child process that logged no reason",
 		"Its parent may have sent the signal, which coup cannot see in containers or on nodes that it did not start.")

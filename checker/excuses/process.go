@@ -75,7 +75,8 @@ func processRules() []Rule {
 		Covers: orderly,
 	}, {
 		ID: FirstStartExit, Duties: exit, Until: once,
-		When: "A node exits while coup crashes the first start, without a panic, a runtime error or a crash signal.",
+		When: "A node exits while coup crashes the first start or tries a membership change before the workload, " +
+			"without a panic, a runtime error or a crash signal.",
 		Grants: eachExit(func(t *Timeline, i record.Incident) bool {
 			return i.Exit.Permit == anyExit && (t.Timeline.Load == 0 || i.At < t.Timeline.Load)
 		}),

@@ -43,6 +43,7 @@ type Ledger struct {
 	serving map[access]time.Duration // the latest success since the last excuse
 	worked  map[Kind]success         // the latest one
 	sharing map[bool]sharing         // by Kind.Changes
+	servers map[history.F]*servers
 	open    map[Kind]*Streak
 	values  int       // the open streaks whose kind is a value
 	streaks []*Streak // oldest first
@@ -62,10 +63,13 @@ type success struct {
 
 type sharing struct{ successes, turns int }
 
+func (s sharing) shared() bool { return s.turns >= max(minTurns, s.successes/turnShare) }
+
 // NewLedger returns a ledger for the objects of a model. expected holds the errors that the system declares.
 func NewLedger(model string, expected []string) *Ledger {
 	return &Ledger{sessions: model == "ephemeral", expected: expected, serving: map[access]time.Duration{},
 		worked: map[Kind]success{}, sharing: map[bool]sharing{}, open: map[Kind]*Streak{},
+		servers:  map[history.F]*servers{},
 		services: map[Kind]*service{}, routes: map[route][]*service{}, Shares: newShares(expected)}
 }
 
@@ -80,6 +84,7 @@ func (l *Ledger) Add(op *history.Op, excused bool) (unexplained bool) {
 	if IsAudit(op) {
 		return false
 	}
+	l.followServers(op)
 	of, refused := access{op.Asked, Changes(op)}, Refused(op)
 	if !slices.Contains(stateful, op.F) && !(l.sessions && of.changes) {
 		l.kinds = appendKinds(l.kinds, op, of.changes)
@@ -95,11 +100,12 @@ func (l *Ledger) Add(op *history.Op, excused bool) (unexplained bool) {
 			l.followValue(k, op)
 		case !refused, expected && k.Custom() && op.Outcome == history.Fail:
 			l.succeed(k, op)
-		case l.Serves(op.Asked, of.changes, op.Invoke):
+		case l.Serves(op.Asked, of.changes, op.Invoke) && !l.atFollower(op):
 			if l.open[k] != nil || l.open[k.at(op.Asked)] == nil { // else it is known to work at other nodes
 				l.fail(k, op)
 			}
-			if l.Shared(of.changes) && !expected && (l.Members == nil || slices.Contains(l.Members, op.Asked)) {
+			if l.Shared(of.changes) && !l.servers[op.F].leaderOnly() && !expected &&
+				(l.Members == nil || slices.Contains(l.Members, op.Asked)) {
 				l.fail(k.at(op.Asked), op)
 			}
 		}
@@ -108,7 +114,7 @@ func (l *Ledger) Add(op *history.Op, excused bool) (unexplained bool) {
 		l.serving[of] = op.Return
 	}
 	_, served := l.serving[of]
-	return refused && served
+	return refused && served && !l.atFollower(op)
 }
 
 // LatestKey takes the operation of the request that was added last, and returns its first key. That is "" unless the
@@ -133,10 +139,7 @@ func (l *Ledger) Serves(node string, changes bool, at time.Duration) bool {
 
 // Shared reports whether several nodes serve the changes, or else the reads, of each key. Otherwise a node may rightly
 // refuse the keys of another.
-func (l *Ledger) Shared(changes bool) bool {
-	s := l.sharing[changes]
-	return s.turns >= max(minTurns, s.successes/turnShare)
-}
+func (l *Ledger) Shared(changes bool) bool { return l.sharing[changes].shared() }
 
 func (l *Ledger) succeed(k Kind, op *history.Op) {
 	if last := l.worked[k]; k.Key != "" && op.Outcome == history.OK && l.Serves(last.node, k.Changes, op.Invoke) {
@@ -185,7 +188,7 @@ func (l *Ledger) followValue(k Kind, op *history.Op) {
 	case s != nil && op.Outcome == history.OK:
 		s.End(op.Return)
 		l.close(k)
-	case counts && Refused(op) && l.Serves(op.Asked, true, op.Invoke):
+	case counts && Refused(op) && l.Serves(op.Asked, true, op.Invoke) && !l.atFollower(op):
 		l.fail(k, op)
 	}
 }
@@ -209,7 +212,13 @@ func (l *Ledger) followOpening(op *history.Op) {
 // Streaks returns the Narrow streaks that are open, or that ended after MinTries, oldest first. The slice is valid
 // until the next call of a method.
 func (l *Ledger) Streaks() []*Streak {
-	l.streaks = slices.DeleteFunc(l.streaks, func(s *Streak) bool { return s.Ended && len(s.Tries) < MinTries })
+	l.streaks = slices.DeleteFunc(l.streaks, func(s *Streak) bool {
+		premature := !s.Ended && s.Node != "" && l.servers[s.Operation].leaderOnly() // it began before that was known
+		if premature {
+			l.close(s.Kind)
+		}
+		return premature || s.Ended && len(s.Tries) < MinTries
+	})
 	return l.streaks
 }
 

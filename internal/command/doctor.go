@@ -1,6 +1,8 @@
 package command
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
 	"os"
 
@@ -18,13 +20,33 @@ func (a *app) newDoctor() *cobra.Command {
 	var only string
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Check which environments work on this machine",
-		Args:  cli.NoArguments,
+		Short: "Check this machine, and the client and settings of your system",
+		Long: `Report which environments work on this machine. With --system or a ./coup.toml, also start a cluster
+of that system, try each request at each node, restart a node, and add and remove a member. Each check
+gets one line, and a failed one names the key or method to change.`,
+		Args: cli.NoArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			t := a.terminal(os.Stdout)
 			t.Out = cmd.OutOrStdout()
 			if asJSON {
 				t = a.terminal(os.Stderr)
+			}
+			var found diagnosis
+			if testbed.Entered() {
+				_ = json.Unmarshal([]byte(os.Getenv(diagnosisVariable)), &found) // the first process has printed it
+			}
+			// The user may ask about other machines or servers without wanting to start anything there.
+			elsewhere, system := a.NamesPods() || a.Endpoints.Given(), ""
+			if !a.Endpoints.Given() {
+				system, a.Endpoints.SystemFile = a.Endpoints.SystemFile, ""
+			}
+			if !elsewhere && !cmd.Flags().Changed("hosts") && only != testbed.Simulator {
+				system = cmp.Or(system, a.defaultSystem())
+			} else if system != "" && (elsewhere || only == testbed.Simulator) {
+				return cli.Usagef("--system: doctor checks only nodes that it starts: use coup run --faults none")
+			}
+			if testbed.Entered() {
+				return a.examineSystem(cmd, t, system, only, found, asJSON)
 			}
 			tried, err := a.OnlyEnvironment(only, a.ReachableEnvironments())
 			if err != nil {
@@ -36,7 +58,6 @@ func (a *app) newDoctor() *cobra.Command {
 			a.Pods.NoWait = true
 			testbed.ForgetCapabilities()
 			usable := false
-			var found diagnosis
 			for _, e := range tried {
 				t.Step(runner.Step{Name: "try " + e.Name, State: runner.StepBegan})
 				capabilities := e.Capabilities(cmd.Context())
@@ -44,7 +65,10 @@ func (a *app) newDoctor() *cobra.Command {
 				found.Environments = append(found.Environments, diagnosed{e.Name, works, capabilities})
 				usable = works && (testbed.Real(e) || len(tried) == 1) || usable
 			}
-			if only != "" || a.NamesPods() || a.Endpoints.Given() { // the question is not about the default system
+			if system != "" && usable {
+				return a.examineSystem(cmd, t, system, only, found, asJSON)
+			}
+			if only != "" || elsewhere { // the question is not about the default system
 				return concludeDiagnosis(found, usable, asJSON)
 			}
 			tested, err := a.FindSystem(a.OwnName())
@@ -77,6 +101,7 @@ func (a *app) newDoctor() *cobra.Command {
 	a.bindHosts(cmd.Flags())
 	a.bindPods(cmd.Flags())
 	a.bindEndpointFiles(cmd.Flags())
+	cmd.Flags().Lookup("system").Usage = "the system `file` to check (default: ./coup.toml, if it exists)"
 	cmd.Flags().StringVar(&a.Endpoints.FaultsFile, "faults-file", "", faultsFileUsage)
 	a.bindDiskHelper(cmd.Flags())
 	cmd.Flags().BoolVar(&asJSON, "json", false, cli.JSONUsage)
@@ -102,6 +127,8 @@ type diagnosis struct {
 	System       string      `json:"system"`            // the default system under test
 	Program      string      `json:"program,omitempty"` // path of its binary
 	Missing      string      `json:"missing,omitempty"` // why no binary was found
+	// Checks holds the results of the system's requests. It is empty unless the user has a system.
+	Checks []cluster.Capability `json:"checks,omitempty"`
 }
 
 type diagnosed struct {

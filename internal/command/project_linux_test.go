@@ -96,12 +96,11 @@ func TestARunLeavesTheProjectAloneInDocker(t *testing.T) {
 	project.Write(t, p.dir, "store.log", "conf/store.ini")
 	p.put(".dockerignore", "store.log\n")
 	p.put("Dockerfile", "FROM scratch\nLABEL test="+p.name+"\nWORKDIR /app\nCOPY . .\nENTRYPOINT [\"/app/store\"]\n")
-	p.define("build = \".\"\nnodes = 1")
+	p.define("build = \".\"\nnodes = 1\nstart = ['-log', '{data}/store.log']")
 	before := project.Snapshot(t, p.dir)
-	for _, signal := range []syscall.Signal{0, syscall.SIGINT} {
-		code, output := p.run(signal, "--faults", "kill-all", "--duration", "3s", "--interval", "1s")
+	for signal, flags := range map[syscall.Signal]string{0: "none --duration 2s", syscall.SIGINT: "kill-all --interval 1s"} {
+		code, output := p.run(signal, strings.Fields("--workers 1 --faults "+flags)...)
 		require.Contains(t, []int{0, 2}, code, output) // so short a run may test too little
-		require.Contains(t, output, "fault  ")
 		require.NoError(t, os.RemoveAll(filepath.Join(p.dir, "results")))
 		require.Equal(t, before, project.Snapshot(t, p.dir))
 	}

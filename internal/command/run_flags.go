@@ -107,7 +107,7 @@ finds the fewest faults that cause it.`,
 		", or less in a default run once the nodes serve)")
 	flags.Lookup("warm-up").DefValue = "0s"
 	flags.Float64Var(&o.Rate, "rate", o.Rate,
-		"total operations per second across all clients; if set, the adaptive schedule does not vary the rate")
+		"total operations per second across all clients; unless it is set, coup varies it, and lowers it for a slow system")
 	f.bindClients(flags)
 	flags.DurationVar(&o.Interval, "interval", o.Interval, "average time from one fault to the next (default: "+
 		format.Short(o.Interval)+", or less if there are many faults)")

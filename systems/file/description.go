@@ -49,6 +49,7 @@ type description struct {
 	Ports       []int              `toml:"ports"`       // additional ports, whose URLs the client program receives
 	Ready       string             `toml:"ready"`       // how long a start may take, such as 90s
 	Peer        string             `toml:"peer"`        // the format of one peer in {peers}
+	Peers       map[string]string  `toml:"peers"`       // by NAME, the format of one peer in {peers.NAME}
 	Separator   string             `toml:"separator"`   // the separator in {peers}
 	Environment map[string]string  `toml:"environment"` // environment variables, with placeholders
 	Files       map[string]string  `toml:"files"`       // file contents by name, with placeholders; written to {files}

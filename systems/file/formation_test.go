@@ -82,6 +82,19 @@ func TestPeersCanOmitTheNodeItself(t *testing.T) {
 	}
 }
 
+func TestASecondListOfPeersHasItsOwnFormat(t *testing.T) {
+	const common = "client = ['sh']\npeers.http = 'http://{address}:{port}'\n"
+	s, err := Read(write(t, common+"start = ['sh', '{peers}', '{peers.http}']"))
+	require.NoError(t, err)
+	peers := []cluster.Member{{ID: "n1", Address: "a"}, {ID: "n2", Address: "b"}}
+	p, err := s.Process(cluster.Launch{Member: peers[0], Peers: peers})
+	require.NoError(t, err)
+	require.Equal(t, []string{"n1=a,n2=b", "http://a:4100,http://b:4100"}, p.Arguments)
+
+	_, err = Read(write(t, common+"start = ['sh', '{peers.raft}']"))
+	require.ErrorContains(t, err, "unknown placeholder {peers.raft}")
+}
+
 // slowElection is a cluster, and a connection to it, whose first write fails.
 type slowElection struct {
 	events []string

@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,6 +14,7 @@ import (
 
 	"coup/cluster"
 	"coup/history"
+	"coup/nemesis"
 	"coup/systems"
 )
 
@@ -37,10 +39,13 @@ type membership struct {
 	Files       map[string]string `toml:"files"`       // adds to or replaces entries of files
 
 	// See systems.Membership.
-	LinearizableList bool   `toml:"linearizable_list"`
-	AddBeforeStart   bool   `toml:"add_before_start"`
-	RemovedLog       string `toml:"removed_log"`
+	LinearizableList bool    `toml:"linearizable_list"`
+	AddBeforeStart   bool    `toml:"add_before_start"`
+	RemovedLog       *string `toml:"removed_log"` // nil leaves it to a trial
 }
+
+// removedLog returns the declared text, or "".
+func (m *membership) removedLog() string { return *cmp.Or(m.RemovedLog, new(string)) }
 
 // joining returns the system as it starts a joining node.
 func (s *System) joining() *System {
@@ -71,7 +76,7 @@ func (s *System) validateMembership() error {
 		return errors.New("membership: describe how a joining node starts, with join, environment, files or [formation]")
 	case len(m.Join) > 0 && len(s.Start) > 0 && !s.containers() && m.Join[0] != s.Start[0]:
 		return fmt.Errorf("membership.join must run the same program as start, %q, and not %q", s.Start[0], m.Join[0])
-	case m.AddBeforeStart && m.RemovedLog == "":
+	case m.AddBeforeStart && m.removedLog() == "":
 		return errors.New("membership.add_before_start needs removed_log: the text that a node logs once it is removed")
 	}
 	joining := s.joining()
@@ -117,14 +122,14 @@ func (s *System) checkMembershipRequests() error {
 		return fmt.Errorf("%s: with formation.join, a new node adds itself, which would contradict the client's request "+
 			"%[2]s: set membership.join to a command that waits to be added, or omit %[2]s and set removed_log",
 			s.Name(), addMember)
-	case s.joinsByItself() && m.RemovedLog == "":
+	case s.joinsByItself() && m.removedLog() == "":
 		return fmt.Errorf("%s: with formation.join, a new node adds itself: set membership.removed_log to the text that "+
 			"a node logs once it is removed", s.Name())
 	case !s.declares(listMembers):
 		missing = listMembers
 	case !s.declares(removeMember):
 		missing = removeMember
-	case !s.declares(addMember) && (m.RemovedLog == "" || m.AddBeforeStart || s.declares(addLearner)):
+	case !s.declares(addMember) && (m.removedLog() == "" || m.AddBeforeStart || s.declares(addLearner)):
 		missing = addMember
 	case s.declares(addLearner) && !s.declares(promoteMember):
 		missing = promoteMember
@@ -147,8 +152,21 @@ func (s *System) Farewell() string {
 	if s.Membership == nil {
 		return ""
 	}
-	return s.Membership.RemovedLog
+	if stops := s.admins.removalStops.Load(); stops != nil && *stops {
+		return cluster.AnyExit
+	}
+	return s.Membership.removedLog()
 }
+
+var _ nemesis.RemovalLearner = (*System)(nil)
+
+// RemovalUnknown implements nemesis.RemovalLearner.
+func (s *System) RemovalUnknown() bool {
+	return s.Membership != nil && s.Membership.RemovedLog == nil && s.admins.removalStops.Load() == nil
+}
+
+// LearnRemoval implements nemesis.RemovalLearner. The first result stands, since other clusters may rely on it.
+func (s *System) LearnRemoval(stops bool) { s.admins.removalStops.CompareAndSwap(nil, &stops) }
 
 // Administer implements cluster.Administered.
 func (s *System) Administer(nodes []cluster.Node) cluster.Administrator {
@@ -271,7 +289,8 @@ const adminIdle = 30 * time.Second
 // adminPrograms holds the client programs that send admin requests. They are separate from the workload's, which
 // may all be busy, and they outlive an administrator, which lasts for one request.
 type adminPrograms struct {
-	namespace atomic.Value // a string; see System.currentNamespace
+	namespace    atomic.Value         // a string; see System.currentNamespace
+	removalStops atomic.Pointer[bool] // see System.LearnRemoval
 
 	mu   sync.Mutex
 	idle map[*program]*time.Timer // the timer ends the program

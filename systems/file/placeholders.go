@@ -2,6 +2,7 @@ package file
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -22,7 +23,7 @@ func checkPlaceholders(text string, known []string) error {
 }
 
 // placeholder matches the syntax of a placeholder. Any other braces are literal.
-var placeholder = regexp.MustCompile(`\{([a-z]+)\}`)
+var placeholder = regexp.MustCompile(`\{([a-z]+|peers\.[a-z]+)\}`)
 
 var placeholders = []string{"id", "number", "address", "port", "data", "files", "peers", "lbrace", "rbrace"}
 
@@ -36,7 +37,19 @@ func (s *System) placeholders() []string {
 	if s.Server != "" {
 		known = append(known, "server")
 	}
+	for _, name := range slices.Sorted(maps.Keys(s.Peers)) {
+		known = append(known, "peers."+name)
+	}
 	return known
+}
+
+// peerLists returns the format of one node in each list of peers, by the list's placeholder.
+func (s *System) peerLists() map[string]string {
+	lists := map[string]string{"{peers}": s.Peer}
+	for name, format := range s.Peers {
+		lists["{peers."+name+"}"] = format
+	}
+	return lists
 }
 
 // braces replaces the two placeholders that stand for literal braces.
@@ -57,13 +70,16 @@ func (s *System) checkExpansion(texts []string) error {
 		}
 		return uses > 0 && size > maxExpanded/uses
 	}
-	peers := maxNodes * (longest(s.Peer) + len(s.Separator))
-	if exceeds("{peers}", peers) {
+	peers := 0
+	for _, format := range s.peerLists() {
+		peers = max(peers, maxNodes*(longest(format)+len(s.Separator)))
+	}
+	if exceeds("{peers", peers) {
 		return fmt.Errorf("{peers} could expand to more than the limit of %d MiB: shorten peer or separator, or use it "+
 			"less often", maxExpanded>>20)
 	}
 	arguments := strings.Join(s.Formation.words(), " ")
-	if exceeds(formationPlaceholder, longest(arguments)+peers*strings.Count(arguments, "{peers}")) {
+	if exceeds(formationPlaceholder, longest(arguments)+peers*strings.Count(arguments, "{peers")) {
 		return fmt.Errorf("{formation} could expand to more than the limit of %d MiB: shorten the arguments in "+
 			"[formation], or use it less often", maxExpanded>>20)
 	}
@@ -72,14 +88,16 @@ func (s *System) checkExpansion(texts []string) error {
 
 // expander returns a function that expands the placeholders for one node.
 func (s *System) expander(l cluster.Launch) func(text string) string {
-	var peers []string
-	for _, p := range l.Peers {
-		if s.OmitSelf && p.ID == l.ID {
-			continue
+	words := []string{"{data}", l.Data, "{files}", l.Kept}
+	for list, format := range s.peerLists() {
+		var peers []string
+		for _, p := range l.Peers {
+			if !s.OmitSelf || p.ID != l.ID {
+				peers = append(peers, strings.NewReplacer(s.member(p)...).Replace(format))
+			}
 		}
-		peers = append(peers, strings.NewReplacer(s.member(p)...).Replace(s.Peer))
+		words = append(words, list, strings.Join(peers, s.Separator))
 	}
-	words := []string{"{data}", l.Data, "{files}", l.Kept, "{peers}", strings.Join(peers, s.Separator)}
 	for _, resolve := range l.Services {
 		words = append(words, "{"+resolve.ID+"}", resolve.Address)
 	}

@@ -71,6 +71,12 @@ func (s *System) validate() error {
 	}
 	texts := slices.Concat(s.arguments(), []string{s.Peer}, slices.Collect(maps.Values(s.Environment)))
 	texts = append(texts, s.Formation.words()...)
+	for name, format := range s.Peers {
+		if !serviceName.MatchString(name) {
+			return fmt.Errorf("peers: %q is not a valid name: use lowercase letters", name)
+		}
+		texts = append(texts, format)
+	}
 	known := s.placeholders()
 	for name, resolve := range s.Service {
 		if !serviceName.MatchString(name) || slices.Contains(s.placeholders(), name) {

@@ -139,7 +139,7 @@ func (s *System) refersTo(path, name string) bool {
 
 // expandedKeys matches the paths of the keys in whose values coup replaces placeholders.
 var expandedKeys = regexp.MustCompile(
-	`^(start|peer|environment|files|formation|membership|service|fault|maintenance|program)\b`)
+	`^(start|peers?|environment|files|formation|membership|service|fault|maintenance|program)\b`)
 
 // loosePlaceholder also matches what only resembles a placeholder, such as {Data}, {node_id} and { port }.
 var loosePlaceholder = regexp.MustCompile(`\{ ?([A-Za-z][A-Za-z_-]*) ?\}`)

@@ -140,6 +140,14 @@ func (r *Run) Conclude(stopCtx, killCtx context.Context, e testbed.Environment,
 	return conclusion, err
 }
 
+// Examine executes the run for `coup doctor`, without making it the latest one. See runner.Setup for onTrialStep.
+func (r *Run) Examine(stopCtx, killCtx context.Context, e testbed.Environment,
+	onTrialStep func(nemesis.TrialStep)) (runner.Conclusion, error) {
+	setup := r.setup(e, nil)
+	setup.Aside, setup.ReportOnlyFailures, setup.OnTrialStep = true, true, onTrialStep
+	return runner.Run(stopCtx, killCtx, setup, report.Render)
+}
+
 // Control runs the control of a concluded run, if it needs one. It first calls announce with its length, or 0.
 func (r *Run) Control(stopCtx, killCtx context.Context, e testbed.Environment, c runner.Conclusion,
 	announce func(time.Duration)) error {

@@ -2,6 +2,7 @@ package terminal
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -193,6 +194,9 @@ func progressLine(p runner.Progress) string {
 	}
 	if p.Fault != "" {
 		parts = append(parts, p.Fault)
+	}
+	if p.Waiting != "" { // it goes first, because the terminal cuts off a long line
+		parts = slices.Insert(parts, min(1, len(parts)), "waiting: "+format.Visible(p.Waiting))
 	}
 	return strings.Join(parts, "  ")
 }

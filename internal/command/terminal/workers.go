@@ -78,6 +78,7 @@ func (s *workerStatus) update(worker int, p runner.Progress) {
 	for _, p := range s.latest {
 		sum.Left, sum.OK, sum.Fail, sum.Info = max(sum.Left, p.Left), sum.OK+p.OK, sum.Fail+p.Fail, sum.Info+p.Info
 		sum.Overtime = cmp.Or(sum.Overtime, p.Overtime)
+		sum.Waiting = cmp.Or(sum.Waiting, p.Waiting)
 		if p.Left > 0 {
 			sum.Rate += p.Rate
 		}

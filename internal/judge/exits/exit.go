@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -256,6 +257,9 @@ func (j judge) assess(e *exit) assessment {
 		return doubted(doubt.FailedProbe, " It had failed a probe, and no fault explains that.")
 	case e.Back && requested:
 		return doubted(doubt.ParentRestarts, " No fault explains so many restarts.")
+	case !e.Back && !e.served && j.isSpare(e.Node):
+		return doubted(doubt.SpareExit, " It was to join the cluster, and never served: check membership.join, and its "+
+			"log in nodes/"+e.Node+" of the run directory.")
 	case !e.Back && !e.served:
 		return assessment{verdict: record.Harness,
 			why: " It never served a request: see its log in nodes/" + e.Node + " of the run directory." + hintAtJoin(e)}
@@ -278,6 +282,12 @@ func (j judge) assess(e *exit) assessment {
 		return violation(fmt.Sprintf(" It cannot restart with its own data: %d consecutive starts failed.", e.starts))
 	}
 	return doubted(doubt.EndedEarly, " The run ended before it served again.")
+}
+
+// isSpare reports whether a node is none of the initial ones.
+func (r Rules) isSpare(node string) bool {
+	number, err := strconv.Atoi(strings.TrimPrefix(node, "n")) // a service has another name
+	return err == nil && len(r.Members) > 0 && number > len(r.Members)
 }
 
 // underSkew revises the assessment of an exit during a clock fault.

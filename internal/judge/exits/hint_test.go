@@ -40,6 +40,16 @@ func TestAJoinerThatStartedTooEarly(t *testing.T) {
 	require.Empty(t, hint("n1", "connection refused"))
 }
 
+func TestASpareNodeThatExitsDoesNotEndTheRun(t *testing.T) {
+	rules := Rules{Members: []string{"n1", "n2", "n3"}}
+	for node, want := range map[string]record.Verdict{"n3": record.Harness, "n4": record.Inconclusive} {
+		reaction := rules.React(record.Evidence{Incidents: []record.Incident{{Kind: record.IncidentExit, Node: node,
+			At: 1, Exit: &record.Exit{Status: "exit status 2"}, Log: []string{"unknown flag: join"}}}})
+		require.Equal(t, want, reaction.Reason.Verdict, node)
+		require.Equal(t, want == record.Harness, reaction.EndsRun, node)
+	}
+}
+
 func TestARefusedRenameIsExplained(t *testing.T) {
 	hint := func(line string) string {
 		var e exit

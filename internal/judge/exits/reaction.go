@@ -34,6 +34,8 @@ func (r Rules) React(evidence record.Evidence) Reaction {
 	case e.excused(), e.skew.Name != "" && e.GuardsClock:
 	case e.crashed || e.Killed || e.Exit.Planned:
 		reaction.EndsRun = true
+	case !e.served && r.isSpare(e.Node): // its fault removes or restarts it
+		return reaction
 	case e.Answered:
 		reaction.EndsRun = e.under == ""
 	default:

@@ -73,6 +73,7 @@ func Make(r Request) (Plan, error) {
 	} else if err := p.fitFaults(r); err != nil {
 		return p, err
 	}
+	p.Options.FindsRate = !r.Chosen.Rate && !r.System.Traits().AdminAPI // raftnode must keep up
 	p.Options.Faults = Spell(p.Faults)
 	return p, p.Options.Validate(p.Faults)
 }

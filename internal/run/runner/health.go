@@ -197,7 +197,8 @@ func (l *loop) healthy(now time.Duration, state schedule.Recovery) bool {
 		p.wait.catchUp = nil
 	}
 	p.SetLagging(!lag.none() && !p.afterRound)
-	if owed := p.owed(now); owed.Duty != health.None || !lag.none() {
+	owed := p.owed(now)
+	if l.hold.owed = owing(owed, lag); owed.Duty != health.None || !lag.none() {
 		if p.wait.limit == nil {
 			p.wait.limit = new(l.confirmingDeadline(l.healthBound()))
 		}

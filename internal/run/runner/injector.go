@@ -62,15 +62,17 @@ type injector struct {
 	discarded    *discard.Signal // raised once the cluster will be removed without final checks
 	plannedExits bool            // leaders exit by themselves
 	run          schedule.Run
+	spec         schedule.Spec
 	planned      schedule.Schedule // differs from schedule only after epilogue
 
-	begun      bool      // the schedule was started
-	running    bool      // new faults may be installed
-	installing bool      // a fault that installsAlone is being installed
-	noRetries  bool      // the verdict is certain, so an attempt to heal is not repeated
-	violation  error     // the first that an active fault has found
-	repairing  bool      // nodes are being restarted, outside of all lanes
-	restarts   []restart // oldest first
+	begun      bool          // the schedule was started
+	running    bool          // new faults may be installed
+	installing bool          // a fault that installsAlone is being installed
+	noRetries  bool          // the verdict is certain, so an attempt to heal is not repeated
+	violation  error         // the first that an active fault has found
+	repairing  bool          // nodes are being restarted, outside of all lanes
+	skipped    nemesis.Event // the latest attempt to inject a fault, if it was skipped
+	restarts   []restart     // oldest first
 }
 
 // A lane holds the state of the actions in one lane of the schedule.
@@ -122,14 +124,21 @@ func (c *cure) load() strategy.Load {
 }
 
 func newInjector(world World, spec schedule.Spec, run schedule.Run, listener faultListener) *injector {
-	s := &injector{world: world, seed: spec.Seed, schedule: schedule.New(spec, run), listener: listener,
-		faults: spec.ByName(), claims: newClaims(run.Nodes), plannedExits: spec.MaxLeadership > 0,
+	s := &injector{world: world, seed: spec.Seed, spec: spec, listener: listener,
+		claims: newClaims(run.Nodes), plannedExits: spec.MaxLeadership > 0,
 		discarded: discard.NewSignal(), run: run}
+	s.replan(spec.Faults)
+	return s
+}
+
+// replan replaces the faults of a schedule that has not begun.
+func (s *injector) replan(faults []nemesis.Fault) {
+	s.spec.Faults = faults
+	s.schedule, s.faults, s.lanes = schedule.New(s.spec, s.run), s.spec.ByName(), nil
 	s.planned = s.schedule
 	for _, l := range s.schedule.Lanes() {
 		s.lanes = append(s.lanes, &lane{Lane: l})
 	}
-	return s
 }
 
 // begin starts the schedule.
@@ -316,6 +325,7 @@ func (s *injector) install(l *lane, fault nemesis.Fault, planned nemesis.Planned
 		event.Abandoned = s.discarded.Raised() && event.Result == nemesis.ResultIndeterminate
 		l.since = cmp.Or(l.since, i.Start)
 		if event.Result == nemesis.ResultSkipped {
+			s.skipped = event
 			s.claims.release(l.Class)
 			if event.Breach == "" && s.schedule.Retry(l.Lane, l.since, i.End) {
 				return

@@ -51,6 +51,7 @@ type recorder interface {
 type hooks struct {
 	announce        func(record.Reason)  // reports a finding at once
 	crashFirstStart func() bool          // crashes the first start, and reports whether a cluster is left
+	formed          func() bool          // is called before the warm-up, and reports whether the run can go on
 	warmedUp        func()               // if not nil, is called between the warm-up and the first fault
 	usesDisks       func() bool          // reports whether the warm-up has written to a data directory
 	duration        func() time.Duration // of the workload, if that can be less than in the options; it may grow
@@ -115,7 +116,9 @@ type loop struct {
 	setupError   *startup.Facts // set if the cluster never worked
 	live         liveCheck
 	hang         hangWatch
-	ended        bool // the World has ended
+	hold         holdback
+	rateFactor   float64 // see workload.Options
+	ended        bool    // the World has ended
 }
 
 // A subject describes the system that a loop tests. Only nodes is required.
@@ -141,6 +144,7 @@ func newLoop(world World, o Options, s subject, faults []nemesis.Fault, r record
 		traits := cluster.TraitsOf(simulated.Cluster())
 		l.traits.Scans, l.traits.Leader = traits.Scans, traits.Leader
 	}
+	l.rateFactor, l.hold.noted = 1, map[string]bool{}
 	l.omitWitnesses()
 	l.responsive = newResponsiveness(o.OpTimeout)
 	l.writers = newWriters(l.traits)
@@ -269,6 +273,7 @@ func (l *loop) progress(now time.Duration) {
 		Now: now, OK: l.counts.ok, Fail: l.counts.fail, Info: l.counts.info, Rate: l.counts.rate(now),
 		Fault: l.injector.active(), Stalled: l.stalled(), Starved: l.starvation.total(),
 		Overtime: l.overtimePurpose(now),
+		Waiting:  l.reportHold(now),
 	}
 	p.Stopping = l.reportsStop(now)
 	p.P50, p.P99 = l.counts.latencies()

@@ -70,6 +70,8 @@ type Progress struct {
 	Unsaid bool          `json:"unsaid"`  // the system's nodes do not report a leader
 	Term   uint64        `json:"term"`
 	Fault  string        `json:"fault"` // the active faults and their targets; empty if none
+	// Waiting says what holds back the first fault. It is empty if nothing does.
+	Waiting string `json:"waiting,omitempty"`
 	// Stalled is the total time so far in which coup got no CPU time.
 	Stalled time.Duration `json:"stalled_ns,omitempty"`
 	// Starved is the total time so far that the nodes have lost by waiting for a CPU.

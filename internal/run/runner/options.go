@@ -45,6 +45,8 @@ type Options struct {
 	Keys        int           `json:"keys"`        // keys in use at a time
 	Seed        uint64        `json:"seed"`
 	Faults      []string      `json:"faults"` // in the format of nemesis.Spell; empty for no faults
+	// FindsRate lets the warm-up lower Rate to what the cluster sustains.
+	FindsRate bool `json:"finds_rate,omitempty"`
 	// EarlyFaults ends the warm-up before WarmUp has passed, once it is known which nodes serve clients.
 	EarlyFaults bool `json:"early_faults,omitempty"`
 	// Recipe names a fixed schedule to use instead of a random one. It may be empty.

@@ -32,7 +32,7 @@ func (l *loop) firstStart() bool {
 	if l.crashFirstStart != nil && !l.crashFirstStart() {
 		return false
 	}
-	return l.awaitLeader()
+	return l.awaitLeader() && (l.formed == nil || l.formed())
 }
 
 // end waits for the last operations, and completes the timeline.
@@ -124,7 +124,7 @@ func (l *loop) warmUp() workload.Load {
 		FullRate:   o.FullRate,
 		LeaseReads: o.leaseReads(), LocalReads: o.followerReads(), Scans: l.traits.Scans, Capabilities: l.capabilities,
 		Varied: o.Mix == FullMix, ValueSize: o.variedSizes(l.capabilities, l.traits), Readers: o.readers(),
-		MaxWait: l.traits.Failover, SmallColdValues: o.SmallColdValues,
+		MaxWait: l.traits.Failover, RateFactor: &l.rateFactor, SmallColdValues: o.SmallColdValues,
 		SwitchOnFailure: !l.traits.AdminAPI, // keeps the simulator's seeds reproducible; it runs only raftnode
 	})
 	l.notifier.listener, _ = g.(workload.Listener)
@@ -132,6 +132,7 @@ func (l *loop) warmUp() workload.Load {
 		l.warmth.untrack = l.track(&revisitor{visits: map[int]visit{}})
 	}
 	l.startProbe(g)
+	defer l.findRate()()
 	warm, step := l.deadline(o.WarmUp), max(o.WarmUp, pollInterval)
 	var idle, saved time.Duration // the parts of the warm-up in which the nodes were still starting, and that it skipped
 	if o.EarlyFaults && l.warmUpEarly(g, warm) {

@@ -66,6 +66,8 @@ type Setup struct {
 	// Proven, if set, gets a violation as soon as its reports are written, before coup saves the data of the cluster and
 	// removes it. The conclusion of the run can still differ, if the nodes fail meanwhile.
 	Proven func(Conclusion)
+	// OnTrialStep, if set, makes the run begin with a thorough trial of the membership requests, and gets its steps.
+	OnTrialStep func(nemesis.TrialStep)
 	// ReportOnlyFailures omits the reports of a run that passes or tests too little, for a caller that deletes such runs.
 	ReportOnlyFailures bool
 	// Team divides the opening among several clusters. An additional one leaves crash images to the first.
@@ -194,7 +196,8 @@ type running struct {
 	announcer *announcer // nil unless the observer is a FailureObserver
 	unwritten error      // see Conclusion
 
-	logsRedacted bool
+	logsRedacted     bool
+	brokenMembership bool // see tryMembership
 
 	selfExits int // leaders that exited after Options.MaxReign
 }

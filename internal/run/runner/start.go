@@ -116,7 +116,10 @@ func (r *running) newRealtimeLoop(ctx, killCtx context.Context, nodes systems.Co
 	r.logs.restart()
 	o, traits := r.Options, r.System.Traits()
 	o.Isolation, o.Consistency = isolation(o, r.System), consistency(o, r.System)
-	faults := o.scriptsOn(r.cluster, r.crash.covered(r.Faults), systems.Faults(r.System))
+	faults := r.playableFaults(o)
+	if r.previous != nil && o.FindsRate {
+		o.Rate, o.FindsRate = r.previous.options.Rate, false
+	}
 	flood := newFlooder(world.Clients, nodes, o, r.maxValueSize())
 	l := newLoop(world, o, subject{names(r.cluster), &traits, r.capabilities(), systems.Strategies(r.System), r.Team,
 		flood != nil && traits.Leader}, faults, r, r.Observer)
@@ -126,6 +129,7 @@ func (r *running) newRealtimeLoop(ctx, killCtx context.Context, nodes systems.Co
 	r.loop, l.exits.feed, l.logs, l.exits.rules, l.earlier = l, r.exits, r.logs, r.info.Check.Processes, r.earlier
 	l.announce, l.duration = r.announce, func() time.Duration { return r.liveDuration(l) }
 	l.maintenance = r.maintenanceState()
+	l.formed = func() bool { return r.tryMembership(l) }
 	l.warmedUp = func() {
 		r.findStrayData()
 		r.prepareSpares()
@@ -168,6 +172,7 @@ func (r *running) closeLoop(l *loop) {
 	}
 	l.handleExits(nil) // exits since the latest round
 	r.note(l)
+	r.recordRate(l.options.Rate)
 	r.info.SetupError = l.setupError
 	r.noteSupervised()
 	r.info.Stalls, r.info.Jumps = world.stalls.seen()
@@ -198,7 +203,7 @@ func (r *running) disconnect() {
 // fit reports whether all faults are possible on the cluster.
 func (r *running) fit() bool {
 	for _, fault := range r.Faults {
-		if err := fault.Check(r.cluster); err != nil {
+		if err := fault.Check(r.cluster); err != nil && !nemesis.RuledOut(fault, r.cluster) {
 			r.problem("%s cannot be used on this cluster: %v.", fault.Name, err)
 			return false
 		}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"coup/checker/record"
@@ -29,7 +30,9 @@ type startWatch struct {
 	clock   func() time.Duration // the run's time without stalls
 	inspect func(*startup.Facts) // adds the nodes' sockets to the facts; it may take seconds
 	hints   chan string          // for the observer, which only the loop may call; nil in virtual time
-	pending *startup.Facts       // on which the loop gives up once it has polled the nodes; only the loop uses it
+	// skipped is the time that does not count, in nanoseconds.
+	skipped atomic.Int64
+	pending *startup.Facts // on which the loop gives up once it has polled the nodes; only the loop uses it
 
 	mu       sync.Mutex
 	facts    startup.Facts             // without Nodes and Error
@@ -37,14 +40,17 @@ type startWatch struct {
 	errors   startup.Tally             // of operations
 	advanced time.Duration             // when a node last began to respond, or the cluster formed
 	worked   bool
+	paused   bool // see pause
 	// needsWrite means that a read does not count as work. Many nodes answer reads without having formed a cluster.
 	needsWrite bool
 }
 
 func newStartWatch(traits cluster.Traits, clock func() time.Duration) *startWatch {
-	return &startWatch{clock: clock, statuses: map[string]*startup.Tally{}, facts: startup.Facts{Ready: traits.Start,
+	w := &startWatch{statuses: map[string]*startup.Tally{}, facts: startup.Facts{Ready: traits.Start,
 		Limit: cmp.Or(traits.Start, leaderBound), Failover: traits.Failover, Port: traits.ServingPort(),
 		Attached: traits.Attached != nil}}
+	w.clock = func() time.Duration { return clock() - time.Duration(w.skipped.Load()) }
+	return w
 }
 
 // watchStart makes the loop end with a setup error if the cluster never works. The context is canceled if it does so
@@ -79,6 +85,9 @@ func (r *running) watchStart(ctx context.Context, world *realtime, l *loop) (_ c
 	watching, cancel := context.WithCancel(ctx)
 	world.workers.Go(func() {
 		for pause, hinted := inspectAfter, false; nemesis.Pause(watching, pause); pause = time.Second {
+			if w.isPaused() {
+				continue
+			}
 			switch f, waiting := w.snapshot(); {
 			case !waiting:
 				return
@@ -105,7 +114,7 @@ func (r *running) needsFirstWrite() bool {
 func (w *startWatch) status(node, failure string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.worked {
+	if w.worked || w.paused {
 		return
 	}
 	if errors := w.statuses[node]; failure == "" && (errors == nil || errors.MostFrequent().Count > 0) {
@@ -126,6 +135,29 @@ func (w *startWatch) formed() {
 		defer w.mu.Unlock()
 		w.facts.Formed, w.advanced = true, w.clock()
 	}
+}
+
+// pause keeps the time until resume is called from counting as a wait for the cluster. w may be nil.
+func (w *startWatch) pause() (resume func()) {
+	if w == nil {
+		return func() {}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.paused = true
+	begun := w.clock()
+	return func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.skipped.Add(int64(w.clock() - begun))
+		w.paused = false
+	}
+}
+
+func (w *startWatch) isPaused() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.paused
 }
 
 // completed records the outcome of an operation.

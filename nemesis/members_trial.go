@@ -162,7 +162,7 @@ func (t *trial) tryStart(ctx context.Context) bool {
 	return t.step("start a spare node", t.spare+" runs", err, "check membership.join")
 }
 
-// watchSpare waits for a limited time until the spare node has exited, or done is true. It reports whether either is so.
+// watchSpare reports whether the spare node exits, or done becomes true, within a time limit.
 func (t *trial) watchSpare(ctx context.Context, limit time.Duration, done func(responds bool) bool) bool {
 	for end := time.Now().Add(limit); time.Now().Before(end) && Pause(ctx, ProofPause); {
 		_, err := t.scene.Status(ctx, t.spare)

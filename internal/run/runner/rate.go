@@ -58,7 +58,8 @@ func (f *rateFinder) completed(_ workload.Op, done *history.Op) {
 	slices.Sort(f.latencies)
 	busy := f.latencies[len(f.latencies)/2].Seconds() * f.rate / float64(f.clients)
 	served := float64(f.served) / elapsed.Seconds()
-	if rate := max(minRate, math.Round(headroom*served)); busy > saturation && served < saturation*f.rate && rate < f.rate {
+	rate := max(minRate, math.Round(headroom*served))
+	if busy > saturation && served < saturation*f.rate && rate < f.rate {
 		f.rate, f.settled = rate, 1
 		f.lower(rate, served)
 	}

@@ -74,10 +74,12 @@ func (c Candidate) isPartOf(other Candidate) bool {
 	return len(missing) == 0
 }
 
-// actions returns the lines of a script without what removing other steps can change: choices and names.
+// actions returns the lines of a script without what removing other steps can change: choices, names and delays.
 func actions(s script.Script) (lines []string) {
 	for _, step := range s.Steps {
-		if step.Name = ""; step.Form != script.Choose {
+		step.Name = ""
+		step.After = 0
+		if step.Form != script.Choose {
 			lines = append(lines, step.String())
 		}
 	}

@@ -118,12 +118,15 @@ func (p *player) remove(ctx context.Context, s selected) error {
 			return
 		}
 		sending()
-		if p.changeMember(ctx, membership.Remove, leader) == membership.Refused {
+		switch p.changeMember(ctx, membership.Remove, leader) {
+		case membership.Refused:
 			p.members.refused = member
 			p.confirmMember(ctx)
-			return
+		case membership.Unknown: // the next steps have often made it fail
+			p.awaitMember(ctx, false, p.failover)
+		default:
+			p.awaitMember(ctx, false, adminTimeout+p.failover)
 		}
-		p.awaitMember(ctx, false)
 	})
 	return nil
 }
@@ -138,7 +141,7 @@ func (p *player) add(ctx context.Context, s selected) error {
 			return
 		}
 		// A removal that is still undecided is left to the healing.
-		if p.members.removal.action.Install.Result != ResultInstalled && !p.awaitMember(ctx, false) {
+		if p.members.removal.action.Install.Result != ResultInstalled && !p.awaitMember(ctx, false, p.failover) {
 			return
 		}
 		if !p.members.removal.undecided && p.addAgain(ctx, sending) {

@@ -92,8 +92,8 @@ func (p *player) addAgain(ctx context.Context, sending func()) (accepted bool) {
 }
 
 // awaitMember reports whether a leader lists the removed member as wanted, which decides the latest request.
-func (p *player) awaitMember(ctx context.Context, wanted bool) (listed bool) {
-	p.await(adminTimeout+p.failover, func(w Watch) bool {
+func (p *player) awaitMember(ctx context.Context, wanted bool, limit time.Duration) (listed bool) {
+	p.await(limit, func(w Watch) bool {
 		if leader := w.leader(0, ""); leader != "" {
 			voters := p.list(ctx, leader)
 			listed = voters != nil && slices.Contains(voters, p.members.removal.Remove[0]) == wanted
@@ -106,7 +106,7 @@ func (p *player) awaitMember(ctx context.Context, wanted bool) (listed bool) {
 
 // confirmMember ends the current removal if a leader lists its member, and reports whether one does.
 func (p *player) confirmMember(ctx context.Context) bool {
-	if !p.awaitMember(ctx, true) {
+	if !p.awaitMember(ctx, true, adminTimeout+p.failover) {
 		return false
 	}
 	m := p.members.removal

@@ -95,8 +95,11 @@ func (a *adminClients) stopsWhenRemoved() bool {
 
 // allowExit lets a node exit as a removed one does.
 func (a *adminClients) allowExit(id string) {
-	words := cmp.Or(a.farewell, a.software.Farewell())
-	if e, ok := a.nodes.(cluster.ExitExplainer); ok && words != "" {
+	e, explains := a.nodes.(cluster.ExitExplainer)
+	if !explains {
+		return
+	}
+	if words := cmp.Or(a.farewell, a.software.Farewell()); words != "" {
 		e.ExpectExit(id, words)
 	}
 }

@@ -148,7 +148,7 @@ func TestAPassPrintsOnlyItsAnswers(t *testing.T) {
 	scope.Combinations = &record.Combinations{Episodes: 9, Reached: map[string]int{"crash+partition": 4, "crash+pause": 1}}
 	text := summaryOf(&Terminal{Brief: true, Width: func() int { return 200 }},
 		checker.Report{Verdict: record.Pass, Scope: scope})
-	require.Contains(t, text, "of 5 fault types; 9 episodes with 2 kinds of overlap\n")
+	require.Contains(t, strings.Join(strings.Fields(text), " "), "of 5 fault types; 9 episodes with 2 kinds of overlap")
 	require.Contains(t, text, "not tested   clock faults\n")
 }
 

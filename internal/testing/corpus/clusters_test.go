@@ -31,7 +31,7 @@ func requireSameVerdictInAnyCluster(t *testing.T, want checker.Report) {
 	}{
 		"first":      {search.Search{Grows: true}, 1},
 		"additional": {search.Search{Grows: true}, 2},
-		"smaller":    {search.Search{Grows: true, Lighter: true}, 2},
+		"smaller":    {search.Search{Grows: true, Smaller: true}, 2},
 		"worker":     {search.Search{Workers: 2}, 2},
 	} {
 		s, o := c.search, runner.Defaults()

@@ -115,6 +115,11 @@ func writeJUnit(w io.Writer, info rundir.Info, report checker.Report, growth ...
 
 // messageOf returns what went wrong in a checker. Its summary would mostly count what went right.
 func messageOf(result checker.Result, report checker.Report) string {
+	for _, f := range report.DistinctFailures {
+		if f.Checker == result.Name && f.Verdict == result.Verdict {
+			return f.Title
+		}
+	}
 	for _, reason := range report.Reasons {
 		if reason.Checker == result.Name && reason.Verdict == result.Verdict {
 			return reason.Text

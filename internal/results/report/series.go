@@ -154,7 +154,9 @@ func (s Series) Write(dir string) error {
 			if s.Cases != nil {
 				return writeCases(w, read.Info, read.Cases)
 			}
-			return writeJUnit(w, info, format.Texts(checked, format.Readable))
+			readable := format.Texts(checked, format.Readable)
+			readable.DistinctFailures = nil // their titles do not say which run failed, but the reasons do
+			return writeJUnit(w, info, readable)
 		}),
 		os.WriteFile(filepath.Join(dir, fileSummary), []byte(read.summary()), 0o644),
 	)

@@ -28,7 +28,7 @@ const (
 )
 
 // postgresqlScans follows the scan and join nodes of ExplainNode in PostgreSQL's explain.c. Each node that reads a
-// table takes its own predicate locks and checks visibility by itself. docs/reference/sql.md lists the other nodes.
+// table takes its own predicate locks and checks visibility by itself. docs/design/sql.md lists the other nodes.
 var postgresqlScans = []scan{
 	{"list of values", sqlspec.RangeScan, indexScans, " using $index",
 		selectWhere + "$column IN (-1, $value, $value + 1)", ""},

@@ -206,7 +206,7 @@ func (m *Model) open(op Op) bool {
 }
 
 // restart closes all handles. Dirty pages belong to the file, not to the process, so they stay dirty. Except under
-// POSIX the pages of a failed fsync become dirty again, which forgives more than Linux does: see durability.md.
+// POSIX the pages of a failed fsync become dirty again, which forgives more than Linux does: see power-loss.md.
 func (m *Model) restart() {
 	for i := range Handles {
 		m.Apply(Op{Kind: Close, Handle: i})

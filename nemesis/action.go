@@ -13,7 +13,7 @@ type Combination struct {
 	// Script is the script in one line. On healing, it has the steps that were taken, and the calls that they hit.
 	Script string `json:"script,omitempty"`
 	// Actions lists all changes to the cluster. One that is not recorded as healed has lasted until the script was.
-	Actions []RoundAction `json:"actions,omitempty"`
+	Actions []ScriptAction `json:"actions,omitempty"`
 
 	Voters []string `json:"voters,omitempty"` // as last listed, if the script has removed a member
 	// Unrestored means that all else was healed, but that the member could not be added again.
@@ -33,9 +33,9 @@ type ActionSummary struct {
 	ObservedAt time.Duration `json:"observed_at_ns,omitempty"`
 }
 
-// A RoundAction is one change that a script has made to the cluster. It has the events and the evidence of the single
+// A ScriptAction is one change that a script has made to the cluster. It has the events and the evidence of the single
 // fault that makes the same change, or else the fault [CombinationFault] and a Name.
-type RoundAction struct {
+type ScriptAction struct {
 	Name      string `json:"name,omitempty"`      // one of the constants below
 	Operation string `json:"operation,omitempty"` // the maintenance operation that it has repeated
 	// Summarized means that [Combination.Summary] includes the action.
@@ -53,18 +53,18 @@ const (
 )
 
 // LeadUpActions returns the [Outcome.LeadUp] of an install event, with the ID of that event.
-func (e Event) LeadUpActions() []RoundAction {
+func (e Event) LeadUpActions() []ScriptAction {
 	all := slices.Clone(e.LeadUp)
 	for i := range all {
 		all[i].Install.ID = e.ID
 		all[i].Heal.ID = e.ID
 	}
-	return slices.DeleteFunc(all, func(a RoundAction) bool { return a.Heal.Result != ResultHealed })
+	return slices.DeleteFunc(all, func(a ScriptAction) bool { return a.Heal.Result != ResultHealed })
 }
 
 // Actions returns the actions that the heal event of a script records. Their events have the ID of the script, and
 // those that no step has undone end like the script.
-func (e Event) Actions() []RoundAction {
+func (e Event) Actions() []ScriptAction {
 	all := slices.Clone(cmp.Or(e.Combination, new(Combination)).Actions)
 	for i := range all {
 		a := &all[i]
@@ -77,5 +77,5 @@ func (e Event) Actions() []RoundAction {
 				Members: e.Members}
 		}
 	}
-	return slices.DeleteFunc(all, func(a RoundAction) bool { return a.Install.Result == ResultSkipped })
+	return slices.DeleteFunc(all, func(a ScriptAction) bool { return a.Install.Result == ResultSkipped })
 }

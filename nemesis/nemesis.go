@@ -132,7 +132,7 @@ type Outcome struct {
 	ControlPlane *ControlPlaneProof `json:"control_plane,omitempty"`
 	Lapses       []Lapse            `json:"lapses,omitempty"` // set on healing
 	// LeadUp lists the actions with which a script has brought about the fault that the other fields describe.
-	LeadUp []RoundAction `json:"lead_up,omitempty"`
+	LeadUp []ScriptAction `json:"lead_up,omitempty"`
 	// Breach describes forbidden behavior by a node. It makes the run's verdict a violation.
 	Breach string `json:"breach,omitempty"`
 	// DroppedChanges describes, in clauses, the acknowledged membership changes that no listing showed in time.

@@ -62,7 +62,7 @@ func (sp scriptedPartition) install(ctx context.Context, s *Scene, name string) 
 		p.stop()
 		return nil, Skipped(errors.New("it " + p.unfinished))
 	}
-	last := p.network.cuts[len(p.network.cuts)-1].RoundAction
+	last := p.network.cuts[len(p.network.cuts)-1].ScriptAction
 	outcome := last.Install.Outcome.Unless(p.failure)
 	for _, a := range p.actions[:slices.Index(p.actions, last)] {
 		outcome.LeadUp = append(outcome.LeadUp, *a)

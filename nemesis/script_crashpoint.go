@@ -317,7 +317,7 @@ func (a *arming) pollForHit(ctx context.Context) (since time.Duration) {
 }
 
 // stall keeps the call of an action blocked for a time, or until the node is to be disarmed.
-func (a *arming) stall(ctx context.Context, action *RoundAction, length time.Duration) {
+func (a *arming) stall(ctx context.Context, action *ScriptAction, length time.Duration) {
 	action.Install.Fault = "stall-point"
 	action.Heal.Fault = "stall-point"
 	a.prove(action, Outcome{}, nil)

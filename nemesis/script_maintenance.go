@@ -14,7 +14,7 @@ const combinedRest = 40 * time.Millisecond
 // maintenanceCalls is an action that repeats a maintenance operation.
 type maintenanceCalls struct {
 	*maintainer
-	action   *RoundAction
+	action   *ScriptAction
 	stop     func()          // ends the repetition
 	stopped  bool            // by a step
 	returned context.Context // is done once the last call has returned, at the time end

@@ -26,13 +26,13 @@ type playerNetwork struct {
 	cuts      []*playerCut
 
 	traps      *trapSet
-	holding    *RoundAction // that has set them; nil before the first
-	releaseDue bool         // a step has released them behind a partition
+	holding    *ScriptAction // that has set them; nil before the first
+	releaseDue bool          // a step has released them behind a partition
 }
 
 // A playerCut is the partition of one step.
 type playerCut struct {
-	*RoundAction
+	*ScriptAction
 	owners []string // healing any of these ends it
 	links  []cluster.Link
 	proven chan struct{} // closed once the install event is final
@@ -102,7 +102,8 @@ func (p *player) cutLinks(ctx context.Context, targets []string, links []cluster
 	}
 	p.disturb()
 	all := n.partition
-	c := &playerCut{RoundAction: p.begin("split", targets...), owners: targets, links: links, proven: make(chan struct{})}
+	c := &playerCut{ScriptAction: p.begin("split", targets...), owners: targets, links: links,
+		proven: make(chan struct{})}
 	n.cuts = append(n.cuts, c)
 	all.Links = append(all.Links, minus(links, all.Links)...)
 	var err error
@@ -116,7 +117,7 @@ func (p *player) cutLinks(ctx context.Context, targets []string, links []cluster
 		if err == nil {
 			probes, err = all.probeLinks(ctx, links, func(cluster.Link) bool { return false })
 		}
-		p.prove(c.RoundAction, Outcome{Links: links, Probes: probes}, err)
+		p.prove(c.ScriptAction, Outcome{Links: links, Probes: probes}, err)
 		p.fail(err)
 	})
 	return c
@@ -182,7 +183,7 @@ func (p *player) restoreLinks(ctx context.Context, cuts []*playerCut) {
 				return !slices.Contains(o.Links, probe.Link)
 			})
 			c.Heal.Start = began
-			p.undo(c.RoundAction, func() Outcome { return o.Unless(err) })
+			p.undo(c.ScriptAction, func() Outcome { return o.Unless(err) })
 		}
 		p.fail(err)
 	})

@@ -74,7 +74,7 @@ type player struct {
 	mu        sync.Mutex
 	finished  bool
 	taken     map[int]script.Step // by index, in the form that repeats what has happened
-	actions   []*RoundAction
+	actions   []*ScriptAction
 	load      strategy.Load
 	failure   error // the first that has kept an action from being done or undone
 	violation error

@@ -23,15 +23,15 @@ type playerProcess struct {
 	// These belong to the steps.
 	crashed  bool          // by a step, and not started since
 	missed   int           // Watch.Writes at that crash
-	paused   *RoundAction  // nil unless it is
+	paused   *ScriptAction // nil unless it is
 	armed    *arming       // its latest crash points; nil before the first
 	returned time.Duration // when a step last started, resumed or reconnected it
 
 	// These belong to whoever has entered the gate: a step, or the watch for a crash point.
 	gate
-	down    *dead          // of the latest kill; nil before the first
-	kills   []*RoundAction // since it was last seen to run
-	pending []Installed    // what is still to be undone
+	down    *dead           // of the latest kill; nil before the first
+	kills   []*ScriptAction // since it was last seen to run
+	pending []Installed     // what is still to be undone
 
 	resumed atomic.Int64 // when it was last restarted, or its pause or stall ended
 }
@@ -184,7 +184,7 @@ func (p *player) noteReturn(nodes ...string) {
 }
 
 // killNode kills the target of an action.
-func (p *player) killNode(ctx context.Context, a *RoundAction) error {
+func (p *player) killNode(ctx context.Context, a *ScriptAction) error {
 	process := p.processes[a.Install.Targets[0]]
 	down, states, err := KillNodes(ctx, p.scene.Cluster, a.Install.Targets)
 	process.down = down
@@ -241,7 +241,7 @@ func (p *player) restartExited(ctx context.Context) {
 }
 
 // undoOrDefer undoes an action on a node. If that fails, it ends the script, whose healing tries again.
-func (p *player) undoOrDefer(ctx context.Context, a *RoundAction, fault Installed) {
+func (p *player) undoOrDefer(ctx context.Context, a *ScriptAction, fault Installed) {
 	process := p.processes[a.Install.Targets[0]]
 	o := p.undo(a, func() Outcome { return fault.Heal(ctx) })
 	process.resumed.Store(int64(p.now()))

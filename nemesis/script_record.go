@@ -36,9 +36,9 @@ func (p *player) recordStep(index int, step script.Step) {
 }
 
 // begin records that an action is about to change the cluster like a fault. It is unproven until prove is called.
-func (p *player) begin(fault string, targets ...string) *RoundAction {
+func (p *player) begin(fault string, targets ...string) *ScriptAction {
 	now := p.now()
-	a := &RoundAction{Heal: Event{Fault: fault, Phase: Heal}, Install: Event{Fault: fault, Phase: Install,
+	a := &ScriptAction{Heal: Event{Fault: fault, Phase: Heal}, Install: Event{Fault: fault, Phase: Install,
 		Start: now, End: now, Outcome: Outcome{Result: ResultIndeterminate, Targets: targets}}}
 	if leader := p.watcher.Watch().leader(0, ""); leader != "" {
 		a.Install.Leaders = []string{leader}
@@ -50,7 +50,7 @@ func (p *player) begin(fault string, targets ...string) *RoundAction {
 }
 
 // beginNamed is like begin for an action that resembles no single fault.
-func (p *player) beginNamed(name string, targets ...string) *RoundAction {
+func (p *player) beginNamed(name string, targets ...string) *ScriptAction {
 	a := p.begin(CombinationFault, targets...)
 	a.Name = name
 	a.Install.Effect = Effect{Files: faultspec.FilesIntact, Process: faultspec.ProcessUntouched,
@@ -59,14 +59,14 @@ func (p *player) beginNamed(name string, targets ...string) *RoundAction {
 }
 
 // prove records the evidence that an action has taken effect, or the error of its proof.
-func (p *player) prove(a *RoundAction, evidence Outcome, err error) {
+func (p *player) prove(a *ScriptAction, evidence Outcome, err error) {
 	evidence.Result = cmp.Or(evidence.Result, ResultInstalled)
 	a.Install.End = p.now()
 	a.Install.Outcome = a.Install.and(evidence).Unless(err)
 }
 
 // undo calls heal to undo an action, and records the evidence. If that fails, it can be called again.
-func (p *player) undo(a *RoundAction, heal func() Outcome) Outcome {
+func (p *player) undo(a *ScriptAction, heal func() Outcome) Outcome {
 	if a.Heal.Result != ResultHealed {
 		a.Heal.Start = cmp.Or(a.Heal.Start, p.now())
 		a.Heal.Outcome = heal()
@@ -91,7 +91,7 @@ func (p *player) withRecord(o Outcome) Outcome {
 	switch {
 	case !p.generated && p.unfinished != "":
 		o.Untested = p.unfinished
-	case !slices.ContainsFunc(p.actions, func(a *RoundAction) bool { return a.Install.Result == ResultInstalled }):
+	case !slices.ContainsFunc(p.actions, func(a *ScriptAction) bool { return a.Install.Result == ResultInstalled }):
 		o.Untested = "ended before any of its actions was proven"
 	}
 	return o

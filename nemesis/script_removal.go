@@ -16,7 +16,7 @@ const listWait = 1500 * time.Millisecond
 // A removal holds the membership requests of a script. At most one member is removed at a time.
 type removal struct {
 	*membershipFault
-	action    *RoundAction        // of the latest removal
+	action    *ScriptAction       // of the latest removal
 	undecided bool                // the latest request may still take effect
 	voters    []string            // as last listed
 	history   *membership.History // nil unless listings are linearizable

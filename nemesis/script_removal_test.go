@@ -90,9 +90,9 @@ func TestAScriptRemovesAMemberAndAddsItAgain(t *testing.T) {
 	}
 }
 
-func removalIn(healed nemesis.Outcome) nemesis.RoundAction {
+func removalIn(healed nemesis.Outcome) nemesis.ScriptAction {
 	all := healed.Combination.Actions
-	return all[slices.IndexFunc(all, func(a nemesis.RoundAction) bool { return a.Name == nemesis.RemoveMember })]
+	return all[slices.IndexFunc(all, func(a nemesis.ScriptAction) bool { return a.Name == nemesis.RemoveMember })]
 }
 
 func TestAScriptFindsMembersThatARestartBringsBack(t *testing.T) {

@@ -21,7 +21,7 @@ func ActiveDuring(faults []Fault, span Span) (found []Fault) {
 	return found
 }
 
-// ByAction returns the faults with each round replaced by its actions. A round excuses nothing by itself.
+// ByAction returns the faults with each script replaced by its actions. A script excuses nothing by itself.
 func ByAction(faults []Fault) (all []Fault) {
 	for _, f := range faults {
 		if f.Actions == nil {
@@ -219,8 +219,8 @@ type Fault struct {
 	// Membership holds the membership requests that it sent; nil if it records none.
 	Membership *membership.History
 
-	// Actions holds what the actors of a round did, each as a fault with the round's ID and name. It is nil for other
-	// faults, and for a round whose end was not recorded.
+	// Actions holds what the steps of a script did, each as a fault with the script's ID and name. It is nil for other
+	// faults, and for a script whose end was not recorded.
 	Actions []Fault
 	// LeadUp holds the actions, in the same form, with which its injection began. They excuse nothing by themselves.
 	LeadUp []Fault

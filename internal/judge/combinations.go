@@ -27,9 +27,9 @@ func addCombination(f *record.Fault, heal nemesis.Event) {
 	addActions(f, heal.Actions())
 }
 
-// addActions adds the actions of a round.
-func addActions(f *record.Fault, all []nemesis.RoundAction) {
-	slices.SortStableFunc(all, func(a, b nemesis.RoundAction) int {
+// addActions adds the actions of a script.
+func addActions(f *record.Fault, all []nemesis.ScriptAction) {
+	slices.SortStableFunc(all, func(a, b nemesis.ScriptAction) int {
 		return cmp.Compare(a.Install.Start, b.Install.Start)
 	})
 	for i, a := range all {
@@ -39,7 +39,7 @@ func addActions(f *record.Fault, all []nemesis.RoundAction) {
 			return
 		}
 		action := joined[0]
-		action.Action = actions.InRound(a).Name
+		action.Action = actions.InScript(a).Name
 		action.Routine = a.Operation != ""
 		if action.Name = f.Name; i > 0 { // an excuse finds its fault by this time
 			action.Begun = max(action.Begun, f.Actions[i-1].Begun+1)
@@ -47,7 +47,7 @@ func addActions(f *record.Fault, all []nemesis.RoundAction) {
 		if action.Attempt == record.Installed && len(action.Killed) > 0 { // unlike the search, it has no triggers
 			action.Unclear = false
 		}
-		action.SparesLeader = !slices.ContainsFunc(all, func(other nemesis.RoundAction) bool {
+		action.SparesLeader = !slices.ContainsFunc(all, func(other nemesis.ScriptAction) bool {
 			return other.Install.Start <= a.Heal.End && other.Heal.End >= a.Install.Start && mayHitLeader(other.Install)
 		})
 		f.Actions, f.CrashHits = append(f.Actions, action), append(f.CrashHits, action.CrashHits...)

@@ -26,7 +26,7 @@ func TestHeldMessagesAreAnActionOnTheirReceiver(t *testing.T) {
 	held.Outcome = nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{"n2"},
 		Connections: &nemesis.Connections{Catches: []cluster.Catch{{Link: cluster.Link{From: "n3", To: "n1"}}}}}
 	var round record.Fault
-	addActions(&round, []nemesis.RoundAction{{Name: nemesis.HoldMessages, Install: held}})
+	addActions(&round, []nemesis.ScriptAction{{Name: nemesis.HoldMessages, Install: held}})
 	require.Equal(t, "[hold-messages n1 (some connections n3 → n1)]",
 		fmt.Sprint(actions.Of(record.Evidence{Faults: []record.Fault{round}})))
 }

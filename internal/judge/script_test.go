@@ -82,12 +82,14 @@ func TestAFailedCallInAScriptExcusesOnlyItsNodeUntilItsRestart(t *testing.T) {
 }
 
 func TestEachActionOfAScriptNeedsItsProof(t *testing.T) {
-	for name, forge := range map[string]func(actions []nemesis.RoundAction){
-		"a link was open":  func(a []nemesis.RoundAction) { a[0].Install.Probes[0].Received = 1 },
-		"it stayed cut":    func(a []nemesis.RoundAction) { a[1].Heal.Probes[0].Received = 0 },
-		"a node survived":  func(a []nemesis.RoundAction) { a[2].Install.Processes["n1"] = cluster.ProcessState{PID: 1} },
-		"it stayed down":   func(a []nemesis.RoundAction) { a[2].Heal.Processes = nil },
-		"it ends too late": func(a []nemesis.RoundAction) { a[2].Heal.End = time.Hour },
+	for name, forge := range map[string]func(actions []nemesis.ScriptAction){
+		"a link was open": func(a []nemesis.ScriptAction) { a[0].Install.Probes[0].Received = 1 },
+		"it stayed cut":   func(a []nemesis.ScriptAction) { a[1].Heal.Probes[0].Received = 0 },
+		"a node survived": func(a []nemesis.ScriptAction) {
+			a[2].Install.Processes["n1"] = cluster.ProcessState{PID: 1}
+		},
+		"it stayed down":   func(a []nemesis.ScriptAction) { a[2].Heal.Processes = nil },
+		"it ends too late": func(a []nemesis.ScriptAction) { a[2].Heal.End = time.Hour },
 	} {
 		events := playScript(t, "at 1s; isolate n2; at 2s; isolate n3; at 3s; heal n2; at 4s; crash n1; "+
 			"at 5s; heal n3; at 6s; start n1")

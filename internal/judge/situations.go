@@ -16,7 +16,7 @@ const recoveryTime = 500 * time.Millisecond
 func countEpisodes(stored *record.Combinations, events []nemesis.Event) *record.Combinations {
 	all := &record.Combinations{Reached: map[string]int{}}
 	for _, e := range events {
-		proven := slices.DeleteFunc(e.Actions(), func(a nemesis.RoundAction) bool {
+		proven := slices.DeleteFunc(e.Actions(), func(a nemesis.ScriptAction) bool {
 			return a.Install.Result != nemesis.ResultInstalled
 		})
 		if len(proven) > 0 {
@@ -32,7 +32,7 @@ func countEpisodes(stored *record.Combinations, events []nemesis.Event) *record.
 	return all
 }
 
-func situationsOf(actions []nemesis.RoundAction) (situations []string) {
+func situationsOf(actions []nemesis.ScriptAction) (situations []string) {
 	for _, a := range actions {
 		for _, b := range actions {
 			overlap := a.Install.Start <= b.Heal.End+recoveryTime && b.Install.Start <= a.Heal.End+recoveryTime
@@ -51,7 +51,7 @@ var actionKinds = map[string]string{
 	nemesis.RemoveMember: "removal", nemesis.TransferLeadership: "transfer",
 }
 
-func kindOf(a nemesis.RoundAction) string {
+func kindOf(a nemesis.ScriptAction) string {
 	name := a.Install.Fault
 	switch {
 	case a.Operation != "":

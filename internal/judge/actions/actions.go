@@ -1,5 +1,5 @@
 // Package actions flattens the faults of a run into one list of what coup did to which node. Its readers need not know
-// whether an action was a single fault, or a part of a round, a reconfiguration or maintenance.
+// whether an action was a single fault, or a part of a script, a reconfiguration or maintenance.
 package actions
 
 import (
@@ -85,13 +85,13 @@ func whole(f record.Fault) Action {
 		From: f.From, To: f.To, Cleared: f.Cleared, Proven: f.Attempt == record.Installed, Killed: f.Killed,
 		Paused: nemesis.Without(f.Halted, f.Killed...), Links: f.Cut, Severs: f.Severs, Caught: f.Caught,
 		LinksAtTimes: f.CutAtTimes}
-	if len(a.Nodes) == 0 && f.Action != "" { // a round chooses links, and not always a side
+	if len(a.Nodes) == 0 && f.Action != "" { // a script chooses links, and not always a side
 		a.Nodes = hubs(f.Cut)
 	}
 	if f.Action != "" {
 		a.Within = f.Name
 	}
-	if f.Action != "" && len(f.Caught) > 0 { // the round's target need not be among the receivers
+	if f.Action != "" && len(f.Caught) > 0 { // the script's target need not be among the receivers
 		a.Nodes = receivers(f.Caught)
 	}
 	var details []string
@@ -103,7 +103,7 @@ func whole(f record.Fault) Action {
 	fault, _ := nemesis.Find(f.Name)
 	if fault.RecordsActions() && !f.Custom && f.Action == "" && f.Healing == record.Unhealed {
 		a.Nodes = nil
-		add("", "a round, whose actions are recorded only when it ends")
+		add("", "a script, whose actions are recorded only when it ends")
 	}
 	if f.Did != "" {
 		add("", f.Title())

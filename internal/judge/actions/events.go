@@ -30,8 +30,8 @@ type Injection struct {
 // have no events of their own; see [Injection.Steps].
 func Injections(events []nemesis.Event) (all []Injection) {
 	for _, whole := range pair(events) {
-		round := whole.Heal.Combination
-		if round == nil {
+		played := whole.Heal.Combination
+		if played == nil {
 			all = append(all, whole)
 			continue
 		}
@@ -40,7 +40,7 @@ func Injections(events []nemesis.Event) (all []Injection) {
 			all = append(all, sum)
 		}
 		for _, part := range whole.Heal.Actions() {
-			in := InRound(part)
+			in := InScript(part)
 			in.Within = whole.Name
 			if part.Summarized {
 				in.Former = &sum
@@ -72,8 +72,8 @@ func pair(events []nemesis.Event) (all []Injection) {
 	return all
 }
 
-// InRound returns an action of a script.
-func InRound(a nemesis.RoundAction) Injection {
+// InScript returns an action of a script.
+func InScript(a nemesis.ScriptAction) Injection {
 	in := Injection{Name: cmp.Or(a.Operation, a.Name, a.Install.Fault), Operation: a.Operation, Install: a.Install,
 		Heal: a.Heal}
 	if a.Operation != "" {
@@ -86,24 +86,24 @@ func InRound(a nemesis.RoundAction) Injection {
 	return in
 }
 
-// sumOf gives a round the events of a single fault with its gravest effect.
+// sumOf gives a script the events of a single fault with its gravest effect.
 func sumOf(in Injection) Injection {
-	round := cmp.Or(in.Heal.Combination.Summary, new(nemesis.ActionSummary))
-	killed := slices.Sorted(maps.Keys(round.Killed))
+	summary := cmp.Or(in.Heal.Combination.Summary, new(nemesis.ActionSummary))
+	killed := slices.Sorted(maps.Keys(summary.Killed))
 	in.Opaque = true
-	in.Observed = round.Observed
-	in.ObservedAt = round.ObservedAt
-	in.Operation = round.Operation
+	in.Observed = summary.Observed
+	in.ObservedAt = summary.ObservedAt
+	in.Operation = summary.Operation
 	in.Install.Links = in.Heal.Links
 	in.Install.Targets = slices.Concat(in.Install.Targets, nemesis.Without(killed, in.Install.Targets...))
-	in.Heal.Processes = round.Killed
+	in.Heal.Processes = summary.Killed
 	switch {
 	case len(killed) > 0 && in.Heal.Crashes <= 1: // maintenance begins after the first kill
 		in.Heal.Maintenance = nil
 	case len(killed) > 0:
 	case in.Heal.Connections != nil && len(in.Heal.Connections.Catches) > 0:
 		in.Install.Connections = in.Heal.Connections
-	case round.Removed != "":
+	case summary.Removed != "":
 		in.Class = nemesis.ClassMembership
 		in.Heal.Untested = ""
 	case len(in.Heal.Links) > 0:

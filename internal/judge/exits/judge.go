@@ -132,7 +132,7 @@ func (r Rules) newJudge(e record.Evidence) judge {
 func unrecordedFaults(e record.Evidence) (faults []record.Fault) {
 	for _, i := range e.Incidents {
 		for _, f := range record.ActiveDuring(e.Faults, record.Span{From: i.At, To: i.At}) {
-			// A round records its actions when it ends, and gives this permit only for a failed call.
+			// A script records its actions when it ends, and gives this permit only for a failed call.
 			if fault, _ := nemesis.Find(f.Name); fault.RecordsActions() && !f.Custom && f.Healing == record.Unhealed &&
 				i.Exit != nil && i.Exit.Permit == cluster.AnyExit {
 				f.Targets, f.Effect.Files, f.Begun, f.Cleared = []string{i.Node}, faultspec.FilesFailedCall, f.From+1, i.At+1

@@ -20,15 +20,15 @@ import (
 
 // steeredRound aims at n2, partitions n3 from 2 s to 4 s, and kills n1 from 8 s to 9 s.
 func steeredRound() []nemesis.Event {
-	action := func(fault string, from, to time.Duration, o nemesis.Outcome) nemesis.RoundAction {
+	action := func(fault string, from, to time.Duration, o nemesis.Outcome) nemesis.ScriptAction {
 		o.Result = nemesis.ResultInstalled
-		return nemesis.RoundAction{Summarized: true,
+		return nemesis.ScriptAction{Summarized: true,
 			Install: nemesis.Event{Fault: fault, Phase: nemesis.Install, Start: from, End: from, Outcome: o},
 			Heal: nemesis.Event{Fault: fault, Phase: nemesis.Heal, Start: to, End: to,
 				Outcome: nemesis.Outcome{Result: nemesis.ResultHealed}}}
 	}
 	killed := map[string]cluster.ProcessState{"n1": {State: "dead"}}
-	round := &nemesis.Combination{Summary: &nemesis.ActionSummary{Killed: killed}, Actions: []nemesis.RoundAction{
+	round := &nemesis.Combination{Summary: &nemesis.ActionSummary{Killed: killed}, Actions: []nemesis.ScriptAction{
 		action("split", 2*time.Second, 4*time.Second, nemesis.Outcome{Targets: []string{"n3"}}),
 		action("kill-node", 8*time.Second, 9*time.Second, nemesis.Outcome{Targets: []string{"n1"}, Processes: killed})}}
 	whole := action(nemesis.CombinationFault, time.Second, 10*time.Second, nemesis.Outcome{Targets: []string{"n2"}})
@@ -72,7 +72,7 @@ func TestMaintenanceWithoutAResponseCanBeASuspect(t *testing.T) {
 	for outcome, unproven := range map[history.Type]bool{history.Info: false, history.Fail: true} {
 		install := nemesis.Event{Phase: nemesis.Install, Outcome: nemesis.Outcome{Result: nemesis.ResultIndeterminate,
 			Targets: []string{"n1"}, Maintenance: []nemesis.MaintenanceCall{{Node: "n1", Outcome: outcome}}}}
-		action := actions.InRound(nemesis.RoundAction{Operation: "compact", Install: install})
+		action := actions.InScript(nemesis.ScriptAction{Operation: "compact", Install: install})
 		require.Equal(t, unproven, newFault(action).unproven)
 	}
 }

@@ -19,7 +19,7 @@ func (v *verifier) combined() {
 }
 
 // acted checks an action of a script, which began at start, like the single fault whose events it has.
-func (v *verifier) acted(a nemesis.RoundAction, start time.Duration) {
+func (v *verifier) acted(a nemesis.ScriptAction, start time.Duration) {
 	if a.Install.Start < start || a.Heal.End < a.Install.Start || a.Heal.End > v.End {
 		v.contradict("an action from %s to %s is outside its script", at(a.Install.Start), at(a.Heal.End))
 	}

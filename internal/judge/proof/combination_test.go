@@ -13,10 +13,10 @@ import (
 func TestTheActionsOfAScriptNeedEvidence(t *testing.T) {
 	link := cluster.Link{From: "n1", To: "n2"}
 	probes := func(received int) []cluster.Probe { return []cluster.Probe{{Link: link, Sent: 3, Received: received}} }
-	action := func(name, fault string, o nemesis.Outcome) nemesis.RoundAction {
+	action := func(name, fault string, o nemesis.Outcome) nemesis.ScriptAction {
 		o.Result = nemesis.ResultInstalled
 		o.Targets = []string{"n1"}
-		return nemesis.RoundAction{Name: name, Install: nemesis.Event{Fault: fault, Phase: nemesis.Install, Outcome: o},
+		return nemesis.ScriptAction{Name: name, Install: nemesis.Event{Fault: fault, Phase: nemesis.Install, Outcome: o},
 			Heal: nemesis.Event{Fault: fault, Phase: nemesis.Heal, Leaders: []string{"n1"}}}
 	}
 	for want, damage := range map[string]func(*nemesis.Outcome){
@@ -34,7 +34,7 @@ func TestTheActionsOfAScriptNeedEvidence(t *testing.T) {
 		heal := nemesis.Event{ID: 1, Fault: nemesis.CombinationFault, Phase: nemesis.Heal, Outcome: nemesis.Outcome{
 			Result: nemesis.ResultHealed, Targets: []string{"n1"}, Links: []cluster.Link{link}, Probes: probes(3),
 			Processes: map[string]cluster.ProcessState{"n1": {State: "running", PID: 2}},
-			Combination: &nemesis.Combination{Actions: []nemesis.RoundAction{
+			Combination: &nemesis.Combination{Actions: []nemesis.ScriptAction{
 				action("", "split", nemesis.Outcome{Links: []cluster.Link{link}, Probes: probes(0)}),
 				action("", "kill-node", nemesis.Outcome{Processes: map[string]cluster.ProcessState{"n1": {State: "dead"}}}),
 				action(nemesis.TransferLeadership, nemesis.CombinationFault, nemesis.Outcome{})}}}}

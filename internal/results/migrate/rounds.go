@@ -39,7 +39,7 @@ type storedCombination struct {
 }
 
 type storedAction struct {
-	nemesis.RoundAction
+	nemesis.ScriptAction
 	Actor string `json:"actor"`
 }
 
@@ -98,7 +98,7 @@ func (e Event) current() nemesis.Event {
 	return e.Event
 }
 
-func (a storedAction) current() nemesis.RoundAction {
+func (a storedAction) current() nemesis.ScriptAction {
 	a.Summarized = a.Summarized || a.Actor == "steering"
 	switch e := a.Install; {
 	case a.Actor == "" || a.Operation != "" || !nemesis.Recorded(e).Combines():
@@ -109,7 +109,7 @@ func (a storedAction) current() nemesis.RoundAction {
 	default:
 		a.Name = nemesis.RemoveMember
 	}
-	return a.RoundAction
+	return a.ScriptAction
 }
 
 // convertRound converts an entry of a stored schedule, if it is a round.

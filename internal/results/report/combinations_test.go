@@ -18,7 +18,7 @@ import (
 func scopeOfScript(starts map[string]time.Duration) *record.Scope {
 	c := new(nemesis.Combination)
 	for fault, start := range starts {
-		c.Actions = append(c.Actions, nemesis.RoundAction{
+		c.Actions = append(c.Actions, nemesis.ScriptAction{
 			Install: nemesis.Event{Fault: fault, Start: start, Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled}},
 			Heal:    nemesis.Event{End: start + time.Second, Outcome: nemesis.Outcome{Result: nemesis.ResultHealed}}})
 	}

@@ -35,10 +35,10 @@ type prober struct {
 	// reconnectClients replaces the connections that the probe shares with the workload. It is nil if they must stay.
 	reconnectClients func()
 
-	wait       *healthWait   // nil unless a fault is waiting
-	validUntil time.Duration // of the latest check since a fault
-	afterRound bool          // the latest fault was a round
-	lagWaived  bool          // nodes have failed to catch up, and the record shows it
+	wait        *healthWait   // nil unless a fault is waiting
+	validUntil  time.Duration // of the latest check since a fault
+	afterScript bool          // the latest fault was a script
+	lagWaived   bool          // nodes have failed to catch up, and the record shows it
 }
 
 // An obligation is something that the cluster has yet to show. Each health.Obligation has a time limit of its own.
@@ -66,10 +66,10 @@ func (p *prober) observed(round []record.Observation) {
 func (p *prober) faulted(e nemesis.Event) {
 	p.endWait()
 	p.validUntil = 0
-	p.afterRound = e.Combination != nil
+	p.afterScript = e.Combination != nil
 	if e.Phase == nemesis.Install && e.Result != nemesis.ResultSkipped && !judge.Installed(e).Routine {
 		p.Injected(e.ID, e.Start)
-		if p.afterRound {
+		if p.afterScript {
 			p.RoundBegan(e.ID)
 		}
 	}
@@ -84,7 +84,7 @@ func (p *prober) faulted(e nemesis.Event) {
 	}
 }
 
-// disturbances returns when the actions of a round excused refusals.
+// disturbances returns when the actions of a script excused refusals.
 func disturbances(heal nemesis.Event) (all []record.Span) {
 	for _, a := range heal.Actions() {
 		if a.Operation == "" { // maintenance excuses none
@@ -183,7 +183,7 @@ func (l *loop) beginCheck(scope health.Scope) {
 // waits until the cluster has met its obligations or they are overdue.
 func (l *loop) healthy(now time.Duration, state schedule.Recovery) bool {
 	p := &l.probe
-	if !p.beside && (!p.afterRound || state == schedule.NotAwaited) || l.hasBackgroundFaults() || now < p.validUntil {
+	if !p.beside && (!p.afterScript || state == schedule.NotAwaited) || l.hasBackgroundFaults() || now < p.validUntil {
 		return true
 	}
 	if p.wait == nil {
@@ -196,7 +196,7 @@ func (l *loop) healthy(now time.Duration, state schedule.Recovery) bool {
 	if lag.none() {
 		p.wait.catchUp = nil
 	}
-	p.SetLagging(!lag.none() && !p.afterRound)
+	p.SetLagging(!lag.none() && !p.afterScript)
 	owed := p.owed(now)
 	if l.hold.owed = owing(owed, lag); owed.Duty != health.None || !lag.none() {
 		if p.wait.limit == nil {

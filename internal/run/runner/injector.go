@@ -205,7 +205,7 @@ func (s *injector) injections() (all []record.Injection) {
 	return all
 }
 
-// unrecorded is like injections, but includes an active round, which records its actions only when it ends.
+// unrecorded is like injections, but includes an active script, which records its actions only when it ends.
 func (s *injector) unrecorded() []record.Injection {
 	all := s.injections()
 	for _, l := range s.lanes {

@@ -17,10 +17,10 @@ type backlog struct {
 	yield  bool // the previous episode came from the backlog
 
 	attempted map[string]int // 1 for each fault that this cluster has had
-	reserved  time.Duration  // until when it precedes rounds; see reserveBacklogTime
+	reserved  time.Duration  // until when it precedes scripts; see reserveBacklogTime
 }
 
-// backlogTime is the least time for faults that the system has never had. The essentials and rounds of a slow system
+// backlogTime is the least time for faults that the system has never had. The essentials and scripts of a slow system
 // would otherwise fill every short run.
 const backlogTime = 20 * time.Second
 

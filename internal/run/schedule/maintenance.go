@@ -91,7 +91,7 @@ func maintenanceEpisode(d dice, first move, faults map[string]nemesis.Fault, sol
 	return []move{first}
 }
 
-// repeatedMaintenance returns a move for each operation whose last call in a round failed. Only a call without another
+// repeatedMaintenance returns a move for each operation whose last call in a script failed. Only a call without another
 // fault shows whether the round has broken it.
 func (a *adaptive) repeatedMaintenance(heal nemesis.Event) (moves []move) {
 	failed := map[string]bool{}

@@ -22,8 +22,8 @@ const (
 	CaughtUp
 )
 
-// roundReadTime is how long clients get to read from the victims of a round, once all have recovered.
-const roundReadTime = 500 * time.Millisecond
+// scriptReadTime is how long clients get to read from the victims of a script, once all have recovered.
+const scriptReadTime = 500 * time.Millisecond
 
 // clientProgress records the activity of clients and nodes since a point in time.
 type clientProgress struct {
@@ -83,7 +83,7 @@ func (p *pacer) recovered(now time.Duration) bool {
 	switch {
 	case p.spec.Background: // background faults may keep some node down at all times
 		return working || waited > p.outage()
-	case p.recoversFromRound(now):
+	case p.recoversFromScript(now):
 		return false
 	case !working:
 		return waited > p.outage()+max(p.run.Traits.Restart(p.spec.Nodes), p.run.Traits.Start)
@@ -125,9 +125,9 @@ func (p *pacer) healthy(now time.Duration) bool {
 	return p.run.Healthy == nil || p.run.Healthy(now, state)
 }
 
-// recoversFromRound reports whether the latest fault was a round whose damage has yet to show. Even a follow-up waits
+// recoversFromScript reports whether the latest fault was a script whose damage has yet to show. Even a follow-up waits
 // for that.
-func (p *pacer) recoversFromRound(now time.Duration) bool {
+func (p *pacer) recoversFromScript(now time.Duration) bool {
 	if p.previous.Combination == nil || p.spec.Background {
 		return false
 	}
@@ -135,13 +135,13 @@ func (p *pacer) recoversFromRound(now time.Duration) bool {
 		return true
 	}
 	p.progress.healthy = cmp.Or(p.progress.healthy, now)
-	return now < p.progress.healthy+roundReadTime
+	return now < p.progress.healthy+scriptReadTime
 }
 
 // serving reports whether the nodes serve clients again. It waits only for nodes that served before the first fault,
 // and only for a while.
 func (p *pacer) serving(now time.Duration, nodes []string) bool {
-	if p.recoversFromRound(now) {
+	if p.recoversFromScript(now) {
 		return false
 	}
 	if len(p.servers) == 0 || now-p.progress.since > servingPatience+p.failover {

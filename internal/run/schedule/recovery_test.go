@@ -22,7 +22,7 @@ func TestEpisodesAndTheFollowUpsOfRoundsWaitForTheProbe(t *testing.T) {
 		require.Equal(t, round == nil, p.serving(time.Hour, nil))
 		healthy = true
 		require.Equal(t, round == nil, p.recovered(time.Hour), "clients have yet to read")
-		require.True(t, p.recovered(time.Hour+roundReadTime))
+		require.True(t, p.recovered(time.Hour+scriptReadTime))
 	}
 }
 
@@ -43,10 +43,10 @@ func TestMaintenanceThatFailedLastInARoundIsRepeated(t *testing.T) {
 	require.True(t, found)
 	for last, repeats := range map[history.Type]int{history.OK: 0, history.Info: 1} {
 		a := newAdaptive(Spec{Faults: []nemesis.Fault{alone}}, Run{})
-		action := nemesis.RoundAction{Operation: "compact"}
+		action := nemesis.ScriptAction{Operation: "compact"}
 		action.Install.Maintenance = []nemesis.MaintenanceCall{{Outcome: history.Fail}, {Outcome: last}}
 		a.Healed(a.lane, nemesis.Event{}, nemesis.Event{Outcome: nemesis.Outcome{
-			Combination: &nemesis.Combination{Actions: []nemesis.RoundAction{action}}}})
+			Combination: &nemesis.Combination{Actions: []nemesis.ScriptAction{action}}}})
 		require.Len(t, a.moves, repeats)
 	}
 }

@@ -84,7 +84,8 @@ func (g *searching) room(period time.Duration) Room {
 		if len(a.recent) > 1 && !a.ended {
 			from, to := a.recent[0], a.latest()
 			lost := max(to.Stalled-from.Stalled, to.Starved-from.Starved)
-			stalled = max(stalled, lost.Seconds()/max(to.Now-from.Now, time.Second).Seconds())
+			// A cluster that has only just started has waited for a CPU during most of its short life.
+			stalled = max(stalled, lost.Seconds()/max(to.Now-from.Now, settleTime).Seconds())
 		}
 	}
 	return g.Room(period, stalled)

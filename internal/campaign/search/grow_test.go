@@ -406,3 +406,13 @@ func TestClustersWhoseNodesStarveAreDismissed(t *testing.T) {
 	require.Less(t, f.ranFor[3], 13*time.Second)
 	require.Less(t, f.ranFor[2], 13*time.Second+settleTime)
 }
+
+func TestASlowStartIsNoOverload(t *testing.T) {
+	young := &attempt{recent: []runner.Progress{{}, {Now: time.Second, Starved: 500 * time.Millisecond}}}
+	g := &searching{attempts: []*attempt{young}}
+	g.Room = func(_ time.Duration, stalled float64) Room { return Room{Stalled: stalled} }
+	require.False(t, g.room(settleTime).overloaded())
+
+	young.recent[1] = runner.Progress{Now: settleTime, Starved: settleTime / 2}
+	require.True(t, g.room(settleTime).overloaded())
+}

@@ -95,6 +95,10 @@ func write(dir string, info rundir.Info, seen record.Evidence, report checker.Re
 	info = info.Redacted()
 	a = format.Texts(format.AllTexts(a, secret.Named), format.Readable)
 	readable := format.Texts(format.Texts(report, secret.Named), format.Readable)
+	cases := readable
+	if s.parts != nil {
+		cases = withoutTitles(readable)
+	}
 	return errors.Join(
 		rundir.WriteWhole(Page(dir), func(w io.Writer) error {
 			return writeReport(w, dir, info, seen, readable, draw(readable), s.parts, a)
@@ -102,6 +106,6 @@ func write(dir string, info rundir.Info, seen record.Evidence, report checker.Re
 		rundir.WriteWhole(filepath.Join(dir, fileSummary),
 			func(w io.Writer) error { return writeSummary(w, info, seen, readable, s.parts, a) }),
 		rundir.WriteWhole(filepath.Join(dir, fileJUnit),
-			func(w io.Writer) error { return writeJUnit(w, info, readable, GrowthLines(s.growth)...) }),
+			func(w io.Writer) error { return writeJUnit(w, info, cases, GrowthLines(s.growth)...) }),
 	)
 }

@@ -113,6 +113,12 @@ func writeJUnit(w io.Writer, info rundir.Info, report checker.Report, growth ...
 	return suite.write(w)
 }
 
+// withoutTitles makes the messages of a series come from its reasons, which say which run failed.
+func withoutTitles(series checker.Report) checker.Report {
+	series.DistinctFailures = nil
+	return series
+}
+
 // messageOf returns what went wrong in a checker. Its summary would mostly count what went right.
 func messageOf(result checker.Result, report checker.Report) string {
 	for _, f := range report.DistinctFailures {

@@ -154,9 +154,7 @@ func (s Series) Write(dir string) error {
 			if s.Cases != nil {
 				return writeCases(w, read.Info, read.Cases)
 			}
-			readable := format.Texts(checked, format.Readable)
-			readable.DistinctFailures = nil // their titles do not say which run failed, but the reasons do
-			return writeJUnit(w, info, readable)
+			return writeJUnit(w, info, withoutTitles(format.Texts(checked, format.Readable)))
 		}),
 		os.WriteFile(filepath.Join(dir, fileSummary), []byte(read.summary()), 0o644),
 	)

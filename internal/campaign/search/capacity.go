@@ -31,7 +31,7 @@ const (
 	// the system has chosen those. Most of an episode is spent waiting for timeouts, so more clusters gain more than
 	// more operations do.
 	lighterNodes = 3
-	lighterRate  = 0.25
+	lighterRate  = 0.5
 	// harnessNodes is what coup and its clients cost, in nodes.
 	harnessNodes = 2
 	// idleCost is the share of a cluster's CPU time that does not depend on the rate, as for heartbeats.

@@ -187,7 +187,7 @@ func TestTheFirstClusterOfATeamIsTheRunAsPlanned(t *testing.T) {
 	first, second, third := f.setups[1].Options, f.setups[2].Options, f.setups[3].Options
 	require.Len(t, first.Required, 4)
 	require.Equal(t, []int{5, 3, 3}, []int{first.Nodes, second.Nodes, third.Nodes})
-	require.Equal(t, []float64{200, 50, 200}, []float64{first.Rate, second.Rate, second.FullRate})
+	require.Equal(t, []float64{200, 100, 200}, []float64{first.Rate, second.Rate, second.FullRate})
 	require.NotEqual(t, second.Seed, third.Seed)
 	require.NoError(t, second.Validate(f.setups[2].Faults))
 	require.False(t, f.reclaims)

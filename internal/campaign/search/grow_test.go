@@ -67,7 +67,7 @@ func TestTheUsageUnderFaultsKeepsTheTimeOfContainersThatHaveExited(t *testing.T)
 }
 
 // roomForTwo has no room for a third additional cluster of smallStore, although its idle CPUs do not change.
-var roomForTwo = Room{CPUs: 1.2, Idle: 0.6}
+var roomForTwo = Room{CPUs: 1.3, Idle: 0.75}
 
 // A fakeTeam runs clusters that take their duration in virtual time.
 type fakeTeam struct {

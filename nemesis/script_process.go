@@ -103,7 +103,7 @@ func (p *player) atOnce(nodes []string, do func(node string, process *playerProc
 	})
 }
 
-// where returns those of the nodes whose processes are in some state.
+// where returns the given nodes whose processes are in some state.
 func (p *player) where(nodes []string, is func(*playerProcess) bool) []string {
 	return slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return !is(p.processes[node]) })
 }

@@ -115,7 +115,7 @@ func (p *player) majority() []string {
 	return cleanMajority(running, p.cutNow(), len(p.nodes))
 }
 
-// cleanMajority returns those of the running nodes that are a majority of a cluster of the given size, are connected to
+// cleanMajority returns the running nodes that are a majority of a cluster of the given size, are connected to
 // each other, and have no link with any other running node. It returns nil if there are none. A correct system may stop
 // serving under a partial partition, in which a node can disrupt a leader that it cannot hear.
 func cleanMajority(running []string, cut []cluster.Link, size int) []string {

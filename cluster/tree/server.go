@@ -257,7 +257,7 @@ func (n Served) listening() (inodes []string) {
 }
 
 // listenersIn returns the inodes of the sockets in a table of /proc that listen on a port. Listeners come first, and to
-// list the other sockets the kernel visits those of the whole machine. So it reads less than a line at a time, and no
+// list the other sockets the kernel visits every socket on the machine. So it reads less than a line at a time, and no
 // further than it must.
 func listenersIn(table io.Reader, port int) (inodes []string) {
 	const readSize, addressField, stateField, inodeField, listens = 128, 1, 3, 9, "0A"

@@ -17,7 +17,7 @@ type failovers struct {
 }
 
 // lengths returns how long clients waited after each action that took the leader away. It omits the failovers during
-// which other actions left no majority, since those say nothing about the system. impacts are those of the run.
+// which other actions left no majority, since those say nothing about the system. impacts covers the whole run.
 func (f failovers) lengths(impacts []stats.Impact) (all []time.Duration) {
 	var waits *stats.Waits
 	var covered time.Duration // the end of the last failover

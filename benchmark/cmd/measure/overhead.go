@@ -27,7 +27,7 @@ const (
 	bareVariable, bareDataVariable = "MEASURE_BARE_NODE", "MEASURE_BARE_DATA"
 )
 
-// bareAddresses are those of the nodes that run without coup.
+// bareAddresses are the addresses of the nodes that run without coup.
 var bareAddresses = []string{"127.77.0.1", "127.77.0.2", "127.77.0.3"}
 
 // overheadTable returns a table with the CPU usage of three idle nodes without coup, and of a cluster without faults

@@ -33,7 +33,7 @@ import (
 const (
 	// Directory is where a project keeps its regression tests, relative to the directory in which it runs coup.
 	Directory = "coup-regressions"
-	// Version is that of the header. Raise it when a line changes its meaning, and keep reading the earlier ones.
+	// Version numbers the header. Raise it when a line changes its meaning, and keep reading the earlier ones.
 	Version = 1
 	// MinDuration is how long a test lasts at least, unless its file says otherwise.
 	MinDuration = 30 * time.Second

@@ -18,7 +18,7 @@ const (
 	usageFrom = 4 * time.Second
 )
 
-// A measurer is an Observer that is told what a cluster takes from the machine.
+// A measurer is an Observer that receives the CPU and memory usage of a cluster.
 type measurer interface {
 	Measured(Measurement)
 	// Used reports the mean CPU usage since the warm-up, and the current memory.

@@ -136,6 +136,9 @@ func (a *attached) start(ctx context.Context, agent image) (err error) {
 		}
 	}
 	found, err := find(ctx, a.client, wanted)
+	if err != nil && wanted.Compose != "" { // Compose 1 takes a dependency that has already exited for healthy
+		return fmt.Errorf("%w%s", err, a.describeFailedStart(ctx))
+	}
 	if err != nil {
 		return err
 	}

@@ -57,6 +57,12 @@ func (a *attached) saveLog(ctx context.Context, id, path string) error {
 	return errors.Join(err, file.Close())
 }
 
+// describeFailedStart returns lines that name the failed services, and say where the logs are.
+func (a *attached) describeFailedStart(ctx context.Context) string {
+	return fmt.Sprintf("%s\nThe whole output of Compose is in %s, and the services' logs are in %s beside it.",
+		a.describeFailedServices(ctx), filepath.Join(a.Options.Dir, composeLog), serviceLogs)
+}
+
 // describeFailedServices returns a paragraph for each of the first containers that have failed.
 func (a *attached) describeFailedServices(ctx context.Context) string {
 	const most = 3

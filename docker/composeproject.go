@@ -85,8 +85,8 @@ func (a *attached) composeUp(ctx context.Context, to cluster.Attachment) (cluste
 		return to, err
 	}
 	if latest.String() != "" {
-		err = fmt.Errorf("%w:\n%s%s\nThe whole output is in %s, and the services' logs are in %s beside it.%s", err,
-			buildlog.Excerpt(latest.String()), a.describeFailedServices(ctx), log.Name(), serviceLogs, isolationAdvice(to))
+		err = fmt.Errorf("%w:\n%s%s%s", err, buildlog.Excerpt(latest.String()), a.describeFailedStart(ctx),
+			isolationAdvice(to))
 	}
 	return to, fmt.Errorf("docker: %s: %w", to.Compose, err)
 }

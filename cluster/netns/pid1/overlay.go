@@ -108,10 +108,10 @@ func mountOverlay() error {
 	here, _ := syscall.Getwd()
 	m := mounter{Overlay: o, mounts: MountPoints()}
 	for _, path := range slices.Backward(slices.Sorted(slices.Values(o.Protected))) { // inner paths first
-		if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {
+		if isGone(path) {
 			continue
 		}
-		if err := m.protect(path); err != nil {
+		if err := m.protect(path); err != nil && !isGone(path) { // a container engine removes its mounts at any time
 			return fmt.Errorf("%s: %w", path, err)
 		}
 	}
@@ -119,6 +119,11 @@ func mountOverlay() error {
 		return nil
 	}
 	return os.Chdir(here) // this process is still in the directory below the mount
+}
+
+func isGone(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, os.ErrNotExist)
 }
 
 // A mounter applies an Overlay.
@@ -189,7 +194,9 @@ func (m *mounter) protect(path string) error {
 		case err == nil && m.isSettled(inner, path):
 			restored = append(restored, inner)
 		case err == nil:
-			err = makeReadOnly(inner)
+			if err = makeReadOnly(inner); err != nil { // the node does not see what cannot be protected
+				err = unmountIfMounted(inner)
+			}
 		case m.CopyOf(inner) != "" || sources[inner] == "": // it has just been removed, or the node has removed its version
 			err = nil
 		}
@@ -280,6 +287,15 @@ func (o Overlay) copyOnWrite(dir, work string) error {
 		options += ",volatile"
 	}
 	return syscall.Mount("coup", dir, "overlay", 0, options)
+}
+
+// unmountIfMounted detaches a mount, unless the removal of its mount point has already done that.
+func unmountIfMounted(path string) error {
+	err := syscall.Unmount(path, syscall.MNT_DETACH)
+	if err == syscall.EINVAL || err == syscall.ENOENT {
+		return nil
+	}
+	return os.NewSyscallError("umount", err)
 }
 
 func bind(from, to string) error {

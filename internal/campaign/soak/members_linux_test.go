@@ -81,7 +81,7 @@ func TestASoakOutlasts500MembersInNamespaces(t *testing.T) {
 	var c cluster.Cluster
 	var used []map[string]int
 	added := map[string]bool{}
-	_, err := Soak{
+	report, err := Soak{
 		Setup: runner.Setup{Options: o, System: inprocess.NewRegisters(), Observer: runner.Silent{},
 			Start: func(ctx context.Context, o cluster.Options) (_ cluster.Cluster, err error) {
 				o.Software, o.Binary = fakenode.System{}, os.Getenv(nodeVariable)
@@ -106,7 +106,7 @@ func TestASoakOutlasts500MembersInNamespaces(t *testing.T) {
 		},
 	}.Run(ctx, t.Context())
 	require.NoError(t, err)
-	require.Len(t, added, members)
+	require.Len(t, added, members, "%v", report.Reasons)
 	for resource, early := range used[2] {
 		assert.LessOrEqual(t, used[len(used)-1][resource], early+10, resource)
 	}

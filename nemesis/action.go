@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -52,20 +53,17 @@ const (
 	TransferLeadership = "transfer-leadership"
 )
 
-// LeadUpActions returns the [Outcome.LeadUp] of an install event, with the ID of that event.
-func (e Event) LeadUpActions() []ScriptAction {
-	all := slices.Clone(e.LeadUp)
-	for i := range all {
-		all[i].Install.ID = e.ID
-		all[i].Heal.ID = e.ID
-	}
-	return slices.DeleteFunc(all, func(a ScriptAction) bool { return a.Heal.Result != ResultHealed })
-}
-
 // Actions returns the actions that the heal event of a script records. Their events have the ID of the script, and
 // those that no step has undone end like the script.
 func (e Event) Actions() []ScriptAction {
-	all := slices.Clone(cmp.Or(e.Combination, new(Combination)).Actions)
+	return e.completed(cmp.Or(e.Combination, new(Combination)).Actions)
+}
+
+// PartActions is like Actions for [Outcome.Parts].
+func (e Event) PartActions() []ScriptAction { return e.completed(e.Parts) }
+
+func (e Event) completed(actions []ScriptAction) []ScriptAction {
+	all := slices.Clone(actions)
 	for i := range all {
 		a := &all[i]
 		a.Install.ID = e.ID
@@ -73,8 +71,11 @@ func (e Event) Actions() []ScriptAction {
 		if a.Heal.Result != ResultHealed {
 			a.Heal.Start = cmp.Or(a.Heal.Start, max(e.Start, a.Install.End))
 			a.Heal.End = e.End
-			a.Heal.Outcome = Outcome{Result: e.Result, Links: e.Links, Probes: e.Probes, Processes: e.Processes,
-				Members: e.Members}
+			a.Heal.Outcome = Outcome{Result: e.Result, Links: e.Links, Probes: e.Probes, Members: e.Members,
+				Processes: maps.Clone(e.Processes)}
+			maps.DeleteFunc(a.Heal.Processes, func(node string, _ cluster.ProcessState) bool {
+				return !slices.Contains(a.Install.Targets, node) || len(a.Install.Links) > 0
+			})
 		}
 	}
 	return slices.DeleteFunc(all, func(a ScriptAction) bool { return a.Install.Result == ResultSkipped })

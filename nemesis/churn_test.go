@@ -28,7 +28,7 @@ func TestChurnPartitionsEachLeader(t *testing.T) {
 				in, out := leaderChurn.Install(t.Context(), f, view, seeded(seed))
 				require.Equal(t, ResultInstalled, out.Result, out.Reason)
 				require.Equal(t, []string{"n1"}, out.Targets)
-				r := in.(*shortLeaderships)
+				r, rng := in.(*scriptedFault), seeded(seed)
 				for range 20 {
 					leader := view.wearers[len(view.wearers)-1]
 					var served []string
@@ -63,7 +63,7 @@ func TestChurnPartitionsEachLeader(t *testing.T) {
 					require.Len(t, f.Cuts, before)
 					require.Equal(t, leaderPollInterval, r.Rest())
 
-					view.wearers = []string{leader, Shuffled(Without(whole, leader), r.rng)[0]}
+					view.wearers = []string{leader, Shuffled(Without(whole, leader), rng)[0]}
 					changes := r.changes
 					if r.Act(t.Context()); r.changes == changes {
 						require.Less(t, r.Rest(), longestLeadership)
@@ -88,13 +88,12 @@ func TestChurnReportsALeaderThatStays(t *testing.T) {
 	for _, lie := range []string{"cut", "restore"} {
 		f := newFake(3)
 		f.Virtual = true
-		in, out := leaderChurn.Install(t.Context(), f, leaders{"n1"}, seeded(1))
+		view := &fakeLeaders{[]string{"n1"}}
+		in, out := leaderChurn.Install(t.Context(), f, view, seeded(1))
 		require.Equal(t, ResultInstalled, out.Result, out.Reason)
-		r := in.(*shortLeaderships)
-		f.Pretends, r.view = []string{lie}, leaders{"n2"}
-		for range 2 {
-			r.Act(t.Context())
-		}
+		r := in.(*scriptedFault)
+		f.Pretends, view.wearers = []string{lie}, []string{"n2"}
+		play(t, in, 2)
 		require.Error(t, r.Failure, lie)
 		require.Negative(t, r.Rest())
 		f.Pretends = nil

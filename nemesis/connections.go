@@ -66,13 +66,14 @@ func (p party) only(traps []cluster.Trap) []cluster.Trap {
 
 // A connectionFault describes a fault that sets traps around one node.
 type connectionFault struct {
-	party   party
-	noValue bool
-	focus   func(s *Scene) string
-	traps   func(s *Scene, node string) []cluster.Trap
-	// event, if not nil, causes the event that held bytes wait for. It appends what must be undone after their release
-	// to f, and returns a clause for Connections.After.
-	event func(ctx context.Context, s *Scene, node string, f *lateMessages) (after string, o Outcome)
+	party party
+	focus func(s *Scene) string
+	traps func(s *Scene, node string) []cluster.Trap
+	// late, if not nil, is the script that sets the traps and causes the event that held bytes wait for. Its name for
+	// the node is victim.
+	late *scripted
+	// then, if not nil, causes that event instead, once the traps have had their effect. Such a fault takes no value.
+	then func(ctx context.Context, s *Scene, traps *trapSet, o Outcome) (Installed, Outcome)
 }
 
 // HoldsMessages reports whether the fault holds messages, and delivers them after some event.
@@ -85,13 +86,16 @@ func (c connectionFault) on(f Fault) Fault {
 	f.Groups, f.OnRequest, f.RealNodes, f.Takes = []string{connectionsGroup}, true, true, ClaimEverything
 	f.Minimum, f.Uses, f.Do = max(f.Minimum, 1), append(slices.Clip(f.Uses), toIntercept), c.install
 	f.Needs, f.Evidence = ", and kernel support (see `coup doctor`)", append(slices.Clip(f.Evidence), OfConnections)
-	if f.holds = c.event != nil; f.Class == "" {
+	if c.late != nil {
+		f = c.scripted().on(f)
+	}
+	if f.holds = c.late != nil || c.then != nil; f.Class == "" {
 		f.Class = ClassNetwork
 	}
 	if c.party == partyNodes {
 		f.Minimum = max(f.Minimum, 2)
 	}
-	if !c.noValue {
+	if c.then == nil {
 		f.Value = parties.Value(c.party, func(p party) Fault {
 			other := c
 			other.party = p
@@ -99,6 +103,24 @@ func (c connectionFault) on(f Fault) Fault {
 		})
 	}
 	return f
+}
+
+// scripted returns the script of the fault, aimed at its node and its party.
+func (c connectionFault) scripted() scripted {
+	aimed := *c.late
+	aimed.vary = func(ctx context.Context, s *Scene, sc *scripted) error {
+		node := c.focus(s)
+		sc.cast = map[string][]string{"victim": {node}}
+		sc.traps = c.party.only(c.traps(s, node))
+		if s.Rand.IntN(3) == 0 {
+			sc.held = ""
+		}
+		if err := Claim(s.View, Resource{TheProcess, node}); err != nil || c.late.vary == nil {
+			return err
+		}
+		return c.late.vary(ctx, s, sc)
+	}
+	return aimed
 }
 
 func toIntercept(c cluster.Cluster) error {
@@ -125,20 +147,11 @@ func (c connectionFault) install(ctx context.Context, s *Scene) (Installed, Outc
 	if errors.Is(err, errNoTraffic) && traps.Heal(ctx).Result == ResultHealed {
 		return nil, Skipped(err)
 	}
-	var installed Installed = traps
-	var after string
-	if err == nil && c.event != nil {
-		late := newLateMessages(s, traps, c.party)
-		var caused Outcome
-		after, caused = c.event(ctx, s, node, late)
-		if caused.Result == ResultSkipped {
-			caused = Outcome{Result: ResultInstalled, Untested: "held messages, but skipped its event: " + caused.Reason}
-		}
-		installed, outcome = late, outcome.and(caused)
-		err = traps.look(ctx)
+	outcome.Connections = &Connections{Catches: traps.catches}
+	if err == nil && c.then != nil {
+		return c.then(ctx, s, traps, outcome)
 	}
-	outcome.Connections = &Connections{Catches: traps.catches, After: after}
-	return installed, outcome.Unless(err)
+	return traps, outcome.Unless(err)
 }
 
 // A trapSet is an active fault that has set traps.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -68,7 +69,7 @@ func TestMessagesAreReleasedAfterTheirEvent(t *testing.T) {
 		"late-after-snapshot": "restore", "lose-response": "", "reset-connection": ""} {
 		for seed := range uint64(12) {
 			synctest.Test(t, func(t *testing.T) {
-				c := newTrapping()
+				c, began := newTrapping(), time.Now()
 				active, installed := installOn(t, c, name, seed)
 				require.Equal(t, nemesis.ResultInstalled, installed.Result, "%s: %s", name, installed.Reason)
 				if p, acts := active.(nemesis.Periodic); acts && p.Rest() >= 0 {
@@ -81,7 +82,7 @@ func TestMessagesAreReleasedAfterTheirEvent(t *testing.T) {
 				require.True(t, event == "" || slices.Contains(c.before, event), name)
 				require.Empty(t, proof.Examine([]nemesis.Event{
 					{ID: 1, Fault: name, Phase: nemesis.Install, Outcome: installed},
-					{ID: 1, Fault: name, Phase: nemesis.Heal, Outcome: healed},
+					{ID: 1, Fault: name, Phase: nemesis.Heal, End: time.Since(began), Outcome: healed},
 				}, proof.Run{Members: nemesis.IDs(c)}), name)
 			})
 		}

@@ -187,3 +187,18 @@ func (s *Scene) expectProgress(ctx context.Context, members []string) error {
 	}
 	return s.expect(ctx, s.caughtUp(ctx, members, members))
 }
+
+// usesConsensus reports whether the system has terms and no coordinator. The quorum of any other may shrink to the
+// nodes that keep up.
+func (s *Scene) usesConsensus(ctx context.Context) bool {
+	status, _ := s.Status(ctx, s.Leader)
+	return status.Term > 0 && len(cluster.TraitsOf(s.Cluster).Services) == 0
+}
+
+// situation describes a test in which some nodes are down in the way that kind names.
+func situation(down []string, kind string, connected []string) string {
+	if len(down) == 0 {
+		return "all nodes were connected"
+	}
+	return fmt.Sprintf("%s stayed connected, with %s %s", strings.Join(connected, " "), strings.Join(down, " "), kind)
+}

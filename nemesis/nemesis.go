@@ -131,8 +131,8 @@ type Outcome struct {
 	Pods         []cluster.PodState `json:"pods,omitempty"`
 	ControlPlane *ControlPlaneProof `json:"control_plane,omitempty"`
 	Lapses       []Lapse            `json:"lapses,omitempty"` // set on healing
-	// LeadUp lists the actions with which a script has brought about the fault that the other fields describe.
-	LeadUp []ScriptAction `json:"lead_up,omitempty"`
+	// Parts is set on healing a built-in script to its actions. The other fields describe the fault as a whole.
+	Parts []ScriptAction `json:"parts,omitempty"`
 	// Breach describes forbidden behavior by a node. It makes the run's verdict a violation.
 	Breach string `json:"breach,omitempty"`
 	// DroppedChanges describes, in clauses, the acknowledged membership changes that no listing showed in time.

@@ -104,42 +104,6 @@ func requireProper(t require.TestingT, nodes []string, cut []cluster.Link) {
 	}
 }
 
-// Catches a swizzle that does not cut nodes off one by one, or reconnects them in the same order.
-// For all staged partitions it catches steps that come too fast or too late.
-func TestSwizzleCutsAndRestoresOneByOne(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		nodes, leader, rng := drawCluster(t, 3)
-		victims, steps := oneByOne(nodes, leader, rng)
-		require.Len(t, steps, 2*len(victims))
-		var alone, back []string
-		for i, s := range steps {
-			require.GreaterOrEqual(t, s.rest, 50*time.Millisecond)
-			require.Less(t, s.rest, time.Second)
-			if i < len(victims) {
-				alone = append(alone, victims[i])
-			} else {
-				// The remaining cuts show which node was reconnected, unless all other nodes are cut off too.
-				for _, id := range alone {
-					if links := isolated(nodes, Without(alone, id)); len(links) == len(s.cut) && len(minus(links, s.cut)) == 0 {
-						alone, back = Without(alone, id), append(back, id)
-						break
-					}
-				}
-			}
-			if len(victims) < len(nodes)-1 {
-				require.Len(t, back, max(0, i-len(victims)+1), "one by one")
-				require.ElementsMatch(t, isolated(nodes, alone), s.cut)
-			}
-		}
-		if len(victims) >= len(nodes)-1 {
-			return
-		}
-		require.Empty(t, alone)
-		require.ElementsMatch(t, victims, back)
-		require.NotEqual(t, victims, back)
-	})
-}
-
 // Catches a cut that counts as proven although it lets some datagrams through, and a link that counts as cut because
 // one datagram was lost.
 func TestProbesProveOnlyTheirLinks(t *testing.T) {
@@ -163,37 +127,49 @@ func play(t *testing.T, in Installed, times int) {
 	}
 }
 
-// Catches a step that cuts other links than it should, healing that leaves some cut, and healing
-// that restores links which another fault has cut.
+// Catches a swizzle that does not cut nodes off one by one, reconnects them in the same order, or leaves links cut.
+func TestSwizzleCutsAndRestoresOneByOne(t *testing.T) {
+	for seed := range uint64(30) {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFake(3 + int(seed%5))
+			in, out := swizzle.Install(t.Context(), f, leaders{"n1"}, seeded(seed))
+			require.Equal(t, ResultInstalled, out.Result, out.Reason)
+			for staged := in.(Periodic); staged.Rest() >= 0; staged.Act(t.Context()) {
+				require.GreaterOrEqual(t, staged.Rest(), 50*time.Millisecond)
+				require.Less(t, staged.Rest(), 300*time.Millisecond)
+				time.Sleep(staged.Rest())
+			}
+			require.True(t, f.Whole())
+			parts := in.Heal(t.Context()).Parts
+			require.Len(t, parts, len(out.Targets))
+			for _, part := range parts {
+				require.Subset(t, out.Targets, part.Install.Targets)
+				require.ElementsMatch(t, isolated(IDs(f), part.Install.Targets), part.Install.Links)
+				require.Greater(t, part.Heal.Start, parts[len(parts)-1].Install.End)
+			}
+			require.False(t, slices.IsSortedFunc(parts, func(a, b ScriptAction) int { return int(a.Heal.Start - b.Heal.Start) }))
+		})
+	}
+}
+
+// Catches healing that leaves links cut, a change without a record, and steps after the healing.
 func TestStagedPartitionsHealAtAnyStage(t *testing.T) {
-	for name, choose := range map[string]func([]string, string, Rand) ([]string, []step){
-		"flapping": onAndOff, "swizzle": oneByOne,
-	} {
-		for acts := range 12 {
+	for _, name := range []string{"flapping", "swizzle", "stale-candidate"} {
+		for acts := range 40 {
 			f := newFake(5)
 			f.Virtual = true
 			in, out := named(name).Install(t.Context(), f, leaders{"n1"}, seeded(uint64(acts)))
 			require.Equal(t, ResultInstalled, out.Result, out.Reason)
-			_, steps := choose(IDs(f), "n1", seeded(uint64(acts)))
-			s := in.(*CompositeFault)
-			for i := range acts {
-				if s.Rest() < 0 {
-					require.Equal(t, len(steps), i+1)
-					break
-				}
-				want := steps[i+1].cut
-				require.Equal(t, steps[i+1].rest, s.Rest())
-				s.Act(t.Context())
-				require.NoError(t, s.Failure)
-				require.Len(t, f.Cuts, len(want))
-			}
+			play(t, in, acts)
 			healed := in.Heal(t.Context())
 			require.Equal(t, ResultHealed, healed.Result, healed.Reason)
+			require.Empty(t, healed.Reason)
 			require.True(t, f.Whole())
-			if acts > 0 {
-				require.NotZero(t, healed.Changes)
+			require.Equal(t, acts > 0, healed.Changes > 0)
+			if name == "flapping" {
+				require.Len(t, healed.Parts, 1+acts/2)
 			}
-			require.Negative(t, s.Rest(), "nothing is cut after healing")
+			require.Negative(t, in.(Periodic).Rest(), "nothing is cut after healing")
 		}
 	}
 }

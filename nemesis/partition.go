@@ -283,3 +283,13 @@ func MinorityPartitions(followers int) []string {
 	}
 	return []string{"split"}
 }
+
+// isolated returns all links to and from the nodes in alone.
+func isolated(nodes, alone []string) (links []cluster.Link) {
+	for _, l := range allLinks(nodes) {
+		if slices.Contains(alone, l.From) || slices.Contains(alone, l.To) {
+			links = append(links, l)
+		}
+	}
+	return links
+}

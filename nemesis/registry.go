@@ -44,12 +44,7 @@ var faults = []Fault{
 	}),
 	cut(atRandom, Fault{Name: "grudges",
 		Summary: "block half of the links at random, each in one direction; a majority may not remain"}),
-	staged(true, onAndOff, Fault{Name: "flapping", KeepsQuorum: true,
-		Summary: "repeatedly partition and reconnect one node, faster than elections can settle"}),
-	staged(false, oneByOne,
-		Fault{Name: "swizzle", Summary: "partition nodes one at a time, then reconnect them one at a time in a different " +
-			"order"}),
-	leaderChurn,
+	flapping, swizzle, leaderChurn,
 
 	degradation{
 		of: cluster.Degradation{Kind: cluster.Loss, Share: 0.2}, parameter: Shares(0.01, 0.9), quorum: atMostOneFifth,

@@ -387,7 +387,7 @@ func TestFloodLeaderMakesTheMajorityNeedTheFormerLeader(t *testing.T) {
 				installed, healed := s.inject(nemesis.FloodLeader, 1, 0)
 				require.Equal(t, "n1", s.divergent)
 				require.NotContains(t, installed.Targets, "n1")
-				first := installed.LeadUp[0]
+				first := healed.Parts[0]
 				require.Equal(t, []string{"n1"}, first.Install.Targets)
 				require.NotEmpty(t, first.Install.Probes)
 				require.GreaterOrEqual(t, first.Heal.Start-first.Install.End, 4*time.Second)

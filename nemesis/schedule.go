@@ -143,3 +143,8 @@ func (p Planned) Retry(now time.Duration) (at time.Duration, ok bool) {
 	at = now + retryPause
 	return at, p.HealAt-at >= (p.HealAt-p.At)/2
 }
+
+// DrawTime returns a random duration in [low, high), in steps of a millisecond.
+func DrawTime(rng Rand, low, high time.Duration) time.Duration {
+	return low + time.Duration(rng.IntN(int((high-low)/time.Millisecond)))*time.Millisecond
+}

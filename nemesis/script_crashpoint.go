@@ -84,6 +84,36 @@ func (p *player) arm(ctx context.Context, s selected) error {
 	return nil
 }
 
+// crashSynced kills nodes once each has completed an fsync, or the wait for that has given up. They do nothing else in
+// between, and stay down.
+func (p *player) crashSynced(ctx context.Context, s selected) error {
+	if err := p.checkStrikable(ctx, s.nodes); err != nil {
+		return err
+	}
+	ctx = context.WithoutCancel(ctx) // an armed node blocks until it is killed
+	var armed []*arming
+	for _, node := range s.nodes {
+		armed = append(armed, &arming{player: p, node: node})
+	}
+	replacePlans := func(plan crashpoint.Plan) {
+		_ = p.By.Each(s.nodes, func(node string) error { // replacePlan reports a failure
+			armed[slices.Index(s.nodes, node)].replacePlan(ctx, plan)
+			return nil
+		})
+	}
+	replacePlans(crashpoint.Plan{Pattern: "fsync *", PatternMode: crashpoint.After})
+	p.noteOmission(s.Step, p.awaitEvent(s.Within, "a node had not called fsync", func(Watch) bool {
+		return !slices.ContainsFunc(armed, func(a *arming) bool {
+			report, err := a.request(ctx, crashpoint.Request{Wait: hitPoll})
+			return err != nil || report.Hit == nil
+		})
+	}))
+	defer replacePlans(crashpoint.Plan{})
+	ctx, cancel := p.By.Healing(ctx)
+	defer cancel()
+	return p.killAll(ctx, s.nodes)
+}
+
 // situationBefore returns the situation that a node is about to be in, given the remaining steps.
 func (p *player) situationBefore(steps []script.Step, node string) crashpoint.Situation {
 	process := p.processes[node]

@@ -19,9 +19,6 @@ const (
 	CombinationFault = "combination" // plays a new random script each time
 )
 
-// partitioningSteps are the steps that cut links.
-var partitioningSteps = []script.Form{script.Isolate, script.Partition, script.Cut, script.Drop, script.Elect}
-
 // A scriptPlayer describes [ScriptFault] or [CombinationFault].
 type scriptPlayer struct {
 	playOptions
@@ -71,13 +68,13 @@ func (f Fault) playing(change func(*scriptPlayer)) Fault {
 func (sp scriptPlayer) effect() Effect {
 	may := func(forms ...script.Form) bool { return sp.script.Has(forms...) || sp.mayGenerate(forms) }
 	e := Effect{Files: faultspec.FilesIntact, Process: faultspec.ProcessUntouched, Network: faultspec.NetworkIntact}
-	if may(script.Crash, script.CrashAt) {
+	if may(script.Crashes...) {
 		e.Files = faultspec.FilesUnsynced
 		e.Process = faultspec.ProcessKilled
 	} else if may(script.Pause) {
 		e.Process = faultspec.ProcessPaused
 	}
-	if may(partitioningSteps...) {
+	if may(script.Partitions...) {
 		e.Network = faultspec.NetworkPartitioned
 	} else if may(script.Hold, script.LoseResponses) {
 		e.Network = faultspec.NetworkConnections
@@ -102,7 +99,7 @@ func canPlay(s script.Script, c cluster.Cluster) error {
 			return fmt.Errorf("the step %q needs %w", step, err)
 		}
 	}
-	if cluster.TraitsOf(c).Attached != nil && s.Has(script.Crash, script.CrashAt) && s.Has(partitioningSteps...) {
+	if cluster.TraitsOf(c).Attached != nil && s.Has(script.Crashes...) && s.Has(script.Partitions...) {
 		return fmt.Errorf("a script that both crashes and partitions nodes needs %s", ownNodes)
 	}
 	return hasAll(c, s.NodeIDs())
@@ -169,4 +166,4 @@ func (p Planned) Steps() script.Script {
 }
 
 // Restarts reports whether the entry's script kills and restarts a node.
-func (p Planned) Restarts() bool { return p.Steps().Has(script.Crash, script.CrashAt) }
+func (p Planned) Restarts() bool { return p.Steps().Has(script.Crashes...) }

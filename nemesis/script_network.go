@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"coup/cluster"
 	"coup/internal/faultspec"
@@ -25,6 +26,8 @@ type playerNetwork struct {
 	partition *Partition // nil until the first link is cut
 	cuts      []*playerCut
 
+	// aim, if not nil, holds the traps of the step hold.
+	aim        []cluster.Trap
 	traps      *trapSet
 	holding    *ScriptAction // that has set them; nil before the first
 	releaseDue bool          // a step has released them behind a partition
@@ -39,20 +42,34 @@ type playerCut struct {
 }
 
 func (p *player) isolate(ctx context.Context, s selected) error {
-	return p.separate(ctx, s.nodes, isolated(p.nodes, s.nodes))
+	return p.sever(ctx, s.nodes, isolated(p.nodes, s.nodes))
 }
 
 func (p *player) partition(ctx context.Context, s selected) error {
-	return p.separate(ctx, s.nodes, Between(s.nodes, Without(p.nodes, s.nodes...)))
+	return p.sever(ctx, s.nodes, Between(s.nodes, Without(p.nodes, s.nodes...)))
 }
 
 func (p *player) cut(ctx context.Context, s selected) error {
-	return p.separate(ctx, s.nodes, Between(s.nodes, s.others))
+	return p.sever(ctx, s.nodes, Between(s.nodes, s.others))
 }
 
 func (p *player) drop(ctx context.Context, s selected) error {
-	return p.separate(ctx, s.nodes, towards(s.nodes, s.others))
+	return p.sever(ctx, s.nodes, towards(s.nodes, s.others))
 }
+
+func (p *player) dropTo(ctx context.Context, s selected) error {
+	return p.sever(ctx, s.nodes, towards(s.others, s.nodes))
+}
+
+func (p *player) separate(ctx context.Context, s selected) error {
+	if len(s.nodes) < 2 {
+		return nil
+	}
+	return p.sever(ctx, s.nodes, allLinks(s.nodes))
+}
+
+// drainTime is how long nodes get to sync the entries that they received before a partition.
+const drainTime = 100 * time.Millisecond
 
 // elect leaves the node a bare majority of voters that cannot reach each other, and waits for an election.
 func (p *player) elect(ctx context.Context, s selected) error {
@@ -79,7 +96,7 @@ func (p *player) elect(ctx context.Context, s selected) error {
 // electionFailovers is how many failovers a forced election may take.
 const electionFailovers = 3
 
-func (p *player) separate(ctx context.Context, targets []string, links []cluster.Link) error {
+func (p *player) sever(ctx context.Context, targets []string, links []cluster.Link) error {
 	if len(links) == 0 {
 		return errors.New("no other node is left")
 	}
@@ -117,7 +134,11 @@ func (p *player) cutLinks(ctx context.Context, targets []string, links []cluster
 		if err == nil {
 			probes, err = all.probeLinks(ctx, links, func(cluster.Link) bool { return false })
 		}
-		p.prove(c.ScriptAction, Outcome{Links: links, Probes: probes}, err)
+		evidence := Outcome{Links: links, Probes: probes}
+		if err == nil && len(probes) == 0 { // another fault has removed the nodes
+			evidence.Result = ResultSkipped
+		}
+		p.prove(c.ScriptAction, evidence, err)
 		p.fail(err)
 	})
 	return c
@@ -169,7 +190,7 @@ func (p *player) restoreLinks(ctx context.Context, cuts []*playerCut) {
 	freed = minus(freed, needed)
 	leave := n.enter()
 	began := p.now()
-	err := n.partition.Restore(ctx, present(n.partition.Cluster, freed))
+	err := n.partition.Restore(ctx, minus(n.partition.Left, minus(n.partition.Left, freed)))
 	p.disturb()
 	p.inBackground(func() {
 		defer leave()
@@ -182,6 +203,9 @@ func (p *player) restoreLinks(ctx context.Context, cuts []*playerCut) {
 			o.Probes = slices.DeleteFunc(slices.Clone(probes), func(probe cluster.Probe) bool {
 				return !slices.Contains(o.Links, probe.Link)
 			})
+			if len(o.Probes) == 0 { // another fault may have removed the nodes
+				o.Links = nil
+			}
 			c.Heal.Start = began
 			p.undo(c.ScriptAction, func() Outcome { return o.Unless(err) })
 		}
@@ -224,8 +248,29 @@ func (p *player) isHolding() bool {
 // hold holds the messages between a node and its peers, and the requests of clients.
 func (p *player) hold(ctx context.Context, s selected) error {
 	node := s.nodes[0]
+	if p.network.aim != nil {
+		return p.setTraps(ctx, node, p.network.aim)
+	}
 	links := slices.Concat(eitherWay(p.scene, node, Without(p.nodes, node)), requests(p.scene, p.nodes))
 	return p.setTraps(ctx, node, resetting(holds(p.scene, links)))
+}
+
+// bulkSize is the size of a packet that probably belongs to a transfer of a snapshot or of many entries.
+const bulkSize = 1200
+
+// holdTransfer adds the next large transfer from the leader to the messages that are held.
+func (p *player) holdTransfer(ctx context.Context, s selected) error {
+	link := cluster.Link{From: playerCluster{p, ctx}.LatestLeader(), To: s.nodes[0]}
+	if !p.isHolding() || link.From == link.To {
+		return errors.New(`it needs a follower, and an earlier "hold"`)
+	}
+	traps := p.network.traps
+	transfer := cluster.Trap{Action: cluster.Hold, Link: link, Most: 1, MinSize: bulkSize,
+		ResetSender: p.scene.Rand.IntN(2) == 0}
+	traps.set = append(traps.set, transfer)
+	err := traps.network.SetTraps(ctx, []cluster.Trap{transfer})
+	p.fail(err)
+	return err
 }
 
 func (p *player) loseResponses(ctx context.Context, s selected) error {
@@ -253,11 +298,11 @@ func (p *player) setTraps(ctx context.Context, node string, set []cluster.Trap) 
 	return err
 }
 
-// release delivers the held bytes once no link is cut. Behind a partition, a receiver would not learn that its sender
-// was reset, and might keep a half-open connection forever.
+// release delivers the held bytes. If their senders were reset, it does so once no link is cut. Behind a partition, a
+// receiver would not learn of the reset, and might keep a half-open connection forever.
 func (p *player) release(ctx context.Context, _ selected) error {
 	n := &p.network
-	n.releaseDue = p.isHolding() && len(n.cuts) > 0
+	n.releaseDue = p.isHolding() && len(n.cuts) > 0 && resetsSenders(n.traps.set)
 	if p.isHolding() && !n.releaseDue {
 		p.releaseTraps(ctx)
 		p.disturb()

@@ -49,6 +49,10 @@ type player struct {
 	resolver *script.Resolver
 	// generated means that the script has tested something as soon as one of its actions is proven.
 	generated bool
+	// builtIn means that the script is that of a [scripted] fault. It then knows the leader from its scene and from its
+	// waits, which ask the nodes themselves, because the moment after an election matters.
+	builtIn bool
+	auditor Auditor // may be nil
 
 	rest    func(time.Duration) // lets time pass
 	resume  func() (time.Duration, bool)
@@ -81,9 +85,10 @@ type player struct {
 }
 
 func newPlayer(s script.Script, scene *Scene, w Watcher, o playOptions) *player {
-	p := &player{playOptions: o, scene: scene, watcher: w, nodes: IDs(scene.Cluster), script: s, leader: scene.Leader,
+	p := &player{playOptions: o, scene: scene, watcher: w, script: s, leader: scene.Leader,
 		processes: map[string]*playerProcess{}, taken: map[int]script.Step{}, load: strategy.Steady,
 		unfinished: "was healed before its first step"}
+	p.auditor, _ = scene.View.(Auditor)
 	p.By = Executor{scene.Cluster}
 	p.Rests = Regularly(stagePoll)
 	p.Step = p.advance
@@ -92,10 +97,18 @@ func newPlayer(s script.Script, scene *Scene, w Watcher, o playOptions) *player 
 	p.healing, p.stop = context.WithCancel(context.Background())
 	p.rest = func(d time.Duration) { Pause(p.healing, d) }
 	p.network.gate = make(gate, 1)
-	for _, node := range p.nodes {
-		p.processes[node] = &playerProcess{gate: make(gate, 1)}
-	}
+	p.findNodes()
 	return p
+}
+
+// findNodes looks up the nodes of the cluster, which only a fault that overlaps the script can change.
+func (p *player) findNodes() {
+	p.nodes = IDs(p.scene.Cluster)
+	for _, node := range p.nodes {
+		if p.processes[node] == nil {
+			p.processes[node] = &playerProcess{gate: make(gate, 1)}
+		}
+	}
 }
 
 // shortestFailover is assumed unless a failover is known to take longer.
@@ -159,9 +172,7 @@ func (p *player) play(ctx context.Context) {
 			p.unfinished = ""
 			return
 		}
-		if err != nil && p.unfinished == "" {
-			p.unfinished = fmt.Sprintf("failed at the step %q, because %s", step, describe(err))
-		}
+		p.noteOmission(step, err)
 		if p.healing.Err() != nil {
 			return
 		}
@@ -175,9 +186,24 @@ func (p *player) play(ctx context.Context) {
 	_ = p.holdIfStuck(ctx) // the run has recorded an outage
 }
 
+// noteOmission remembers the first step that was impossible or has given up. err may be nil.
+func (p *player) noteOmission(step script.Step, err error) {
+	if err != nil && p.unfinished == "" {
+		p.unfinished = fmt.Sprintf("failed at the step %q, because %s", step, describe(err))
+	}
+}
+
+// drawn returns a step with a random time in place of its range, if it has one.
+func (p *player) drawn(step script.Step) script.Step {
+	if step.Form != script.WaitBetween {
+		return step
+	}
+	return script.Step{After: step.After, Form: script.Wait, Time: DrawTime(p.scene.Rand, step.Time, step.Latest)}
+}
+
 // take selects the nodes of a step, and takes it.
 func (p *player) take(ctx context.Context, index int) (err error) {
-	s := selected{Step: p.script.Steps[index], index: index}
+	s := selected{Step: p.drawn(p.script.Steps[index]), index: index}
 	if p.await(s.After, nil); p.healing.Err() != nil {
 		return errCutShort
 	}
@@ -189,7 +215,11 @@ func (p *player) take(ctx context.Context, index int) (err error) {
 			return err
 		}
 	}
-	if s.nodes, err = p.resolver.Resolve(s.Nodes, nil); err != nil {
+	excepted, err := p.resolver.Resolve(s.Except, nil)
+	if err == nil {
+		s.nodes, err = p.resolver.Resolve(s.Nodes, excepted)
+	}
+	if err != nil {
 		p.resolver.Name(s.Name, []string{p.leader}) // later steps need some node
 		return err
 	}
@@ -278,13 +308,15 @@ func (c playerCluster) Nodes() []string { return c.nodes }
 func (c playerCluster) Shuffle(n int, swap func(i, j int)) { c.scene.Rand.Shuffle(n, swap) }
 
 func (c playerCluster) LatestLeader() string {
-	c.leaderAmong(c.watch(), c.nodes)
+	if !c.builtIn {
+		c.leaderAmong(c.watch(), c.nodes)
+	}
 	return c.leader
 }
 
 // Leader waits for an election if no node leads, unless there can be none.
 func (c playerCluster) Leader() (string, error) {
-	if !c.mayHaveQuorum() {
+	if c.builtIn || !c.mayHaveQuorum() {
 		return c.LatestLeader(), nil
 	}
 	if c.majority() == nil || c.isHolding() || len(c.members.changed) > 0 { // there need not be an election
@@ -297,6 +329,11 @@ func (c playerCluster) Leader() (string, error) {
 func (p *player) leaderAmong(w Watch, candidates []string) string {
 	if !cluster.TraitsOf(p.scene.Cluster).Leader { // the scene has a stand-in
 		w.Nodes = []WatchedNode{{ID: p.scene.Leader, Role: RoleLeader, Asked: w.Now}}
+	} else if p.builtIn {
+		w.Nodes = nil
+		for rank, node := range p.scene.View.Leaders(p.healing) {
+			w.Nodes = append(w.Nodes, WatchedNode{ID: node, Role: RoleLeader, Term: uint64(rank), Asked: w.Now})
+		}
 	}
 	var best WatchedNode
 	for _, n := range w.Nodes {

@@ -113,6 +113,10 @@ func (p *player) crash(ctx context.Context, s selected) error {
 	if err := p.checkStrikable(ctx, nodes); err != nil {
 		return err
 	}
+	return p.killAll(ctx, nodes)
+}
+
+func (p *player) killAll(ctx context.Context, nodes []string) error {
 	err := p.atOnce(nodes, func(node string, process *playerProcess) error {
 		process.crashed = true
 		process.missed = p.watcher.Watch().Writes
@@ -174,11 +178,12 @@ type Auditor interface {
 
 // noteReturn makes clients read from nodes that a step has brought back, before a later step repairs them.
 func (p *player) noteReturn(nodes ...string) {
-	clients, audits := p.scene.View.(Auditor)
 	for _, node := range nodes {
-		p.processes[node].returned = p.now()
-		if audits {
-			clients.Audit(node)
+		if process := p.processes[node]; process != nil { // a simulation adds nodes of its own
+			process.returned = p.now()
+		}
+		if p.auditor != nil {
+			p.auditor.Audit(node)
 		}
 	}
 }

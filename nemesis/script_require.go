@@ -82,7 +82,7 @@ func (p *player) testOfMajority() (livenessTest, error) {
 	}
 	test := livenessTest{scene: p.scene, connected: connected, grace: p.lastChange - p.firstChange,
 		situation: situation(Without(p.nodes, connected...), absence, connected)}
-	if p.script.Has(script.Crash, script.CrashAt) {
+	if p.script.Has(script.Crashes...) {
 		test.grace += cluster.TraitsOf(p.scene.Cluster).Restart(len(p.nodes))
 	}
 	return test, nil

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -86,5 +87,16 @@ func TestCleanMajority(t *testing.T) {
 		"one way":             {nodes, towards(nodes[1:], nodes[:1]), nil},
 	} {
 		assert.Equal(t, test.want, cleanMajority(test.running, test.cut, len(nodes)), name)
+	}
+}
+
+// Users copy these steps, and bisect plays them.
+func TestTheStepsOfBuiltInFaultsAreShortScripts(t *testing.T) {
+	scripts := Where(func(f Fault) bool { return f.Steps != nil })
+	require.NotEmpty(t, scripts)
+	for _, f := range scripts {
+		_, err := script.Parse(strings.Join(f.Steps, "\n"))
+		assert.NoError(t, err, f.Name)
+		assert.LessOrEqual(t, len(f.Steps), 30, f.Name)
 	}
 }

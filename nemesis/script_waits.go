@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"coup/cluster"
 )
 
 // This file has the steps that wait for a time or an event.
@@ -93,4 +95,26 @@ func (p *player) awaitWrites(_ context.Context, s selected) error {
 	}
 	goal := p.watcher.Watch().Writes + s.Count
 	return p.awaitEvent(s.Within, "clients did not complete them", func(w Watch) bool { return w.Writes >= goal })
+}
+
+// awaitTimeout waits until each node has been seen not to follow the latest leader.
+func (p *player) awaitTimeout(_ context.Context, s selected) error {
+	former, waiting := p.leader, slices.Clone(s.nodes)
+	namesLeader := p.watch().node(waiting[0]).Leader != ""
+	return p.awaitEvent(s.Within, "a node did not give up on "+former, func(w Watch) bool {
+		waiting = slices.DeleteFunc(waiting, func(id string) bool {
+			n := w.node(id)
+			return n.Responded && (n.Role != RoleFollower || namesLeader && n.Leader != former)
+		})
+		return len(waiting) == 0
+	})
+}
+
+func (p *player) awaitResponse(_ context.Context, s selected) error {
+	began := p.now()
+	limit := cmp.Or(s.Within, max(startTime, cluster.TraitsOf(p.scene.Cluster).Start))
+	return p.awaitEvent(limit, "a node did not respond", func(w Watch) bool {
+		silent := func(id string) bool { return !w.node(id).Responded || w.node(id).Asked < began }
+		return !slices.ContainsFunc(s.nodes, silent)
+	})
 }

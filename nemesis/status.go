@@ -90,3 +90,18 @@ func (s *Scene) committed(ctx context.Context) (index uint64) {
 	}
 	return index
 }
+
+// AwaitLeaderOtherThan returns a leader that is not in former, or "" if there is none within patience.
+func (s *Scene) AwaitLeaderOtherThan(ctx context.Context, patience time.Duration, former ...string) (leader string) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	_ = Eventually(ctx, 2*leaderPollInterval, func() error {
+		leaders := Without(s.View.Leaders(ctx), former...)
+		if len(leaders) == 0 {
+			return ErrNoLeader
+		}
+		leader = leaders[len(leaders)-1]
+		return nil
+	})
+	return leader
+}

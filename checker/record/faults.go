@@ -222,8 +222,8 @@ type Fault struct {
 	// Actions holds what the steps of a script did, each as a fault with the script's ID and name. It is nil for other
 	// faults, and for a script whose end was not recorded.
 	Actions []Fault
-	// LeadUp holds the actions, in the same form, with which its injection began. They excuse nothing by themselves.
-	LeadUp []Fault
+	// Parts holds the actions of a built-in script, in the same form. Only the fault as a whole excuses anything.
+	Parts []Fault
 	// Action names what such an action did: a fault, such as "split", or a maintenance operation.
 	Action string
 	// SparesLeader is set for such an action if it, and all that overlap it, left a known leader alone.

@@ -40,6 +40,7 @@ func addActions(f *record.Fault, all []nemesis.ScriptAction) {
 		}
 		action := joined[0]
 		action.Action = actions.InScript(a).Name
+		action.CutAtTimes = nil // those are the links of other actions that were healed with it
 		action.Routine = a.Operation != ""
 		if action.Name = f.Name; i > 0 { // an excuse finds its fault by this time
 			action.Begun = max(action.Begun, f.Actions[i-1].Begun+1)
@@ -56,11 +57,11 @@ func addActions(f *record.Fault, all []nemesis.ScriptAction) {
 	}
 }
 
-// addLeadUp adds the actions with which an injection began.
-func addLeadUp(f *record.Fault, install nemesis.Event) {
+// addParts adds the actions of a built-in script.
+func addParts(f *record.Fault, heal nemesis.Event) {
 	whole := record.Fault{Name: f.Name}
-	addActions(&whole, install.LeadUpActions())
-	f.LeadUp = whole.Actions
+	addActions(&whole, heal.PartActions())
+	f.Parts = whole.Actions
 }
 
 // mayHitLeader reports whether an action may cause a failover. Failovers that follow each other at once can keep a

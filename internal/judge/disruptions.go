@@ -35,7 +35,7 @@ func countDisruptions(e record.Evidence, all []actions.Action, r checker.Report)
 	// A partition in stages, or one beside a pause, is not proven to sever its links throughout.
 	for _, f := range e.Faults {
 		if f.Attempt == record.Installed && f.Effect.Network == faultspec.NetworkPartitioned && len(f.Cut) > 0 &&
-			!f.Severs && f.Actions == nil && f.Membership == nil {
+			!f.Severs && f.Actions == nil && f.Parts == nil && f.Membership == nil {
 			d.Partitions++
 		}
 	}

@@ -41,6 +41,7 @@ func JoinFaults(events []nemesis.Event) (faults []record.Fault, err error) {
 			addCatches(f, e)
 			addMaintenance(f, e)
 			addCombination(f, e)
+			addParts(f, e)
 			addStages(f, e)
 			for _, lapse := range e.Lapses { // from then on, the fault may have been active, but is not proven
 				f.To = min(f.To, max(f.From, lapse.From))
@@ -66,7 +67,6 @@ func Installed(e nemesis.Event) record.Fault {
 	}
 	addCatches(&f, e)
 	addMaintenance(&f, e)
-	addLeadUp(&f, e)
 	for _, node := range e.Targets {
 		if state := e.Processes[node].State; fault.Halts && (state == "dead" || state == "paused") {
 			f.Halted = append(f.Halted, node)

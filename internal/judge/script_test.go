@@ -14,6 +14,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/crashpoint"
 	"coup/history"
+	"coup/internal/judge/actions"
 	"coup/internal/judge/proof"
 	"coup/internal/testing/fakecluster"
 	"coup/nemesis"
@@ -145,4 +146,40 @@ func TestMaintenanceInAScriptExcusesNoInternalError(t *testing.T) {
 	action := &events[1].Combination.Actions[0]
 	action.Operation, action.Install.Links = "compact", nil
 	require.False(t, excusedAt(t, events, excuses.AvoidInternalErrors, "n1", 2))
+}
+
+// playBuiltIn returns the events of a built-in script that is held for a second.
+func playBuiltIn(t *testing.T, name string) (events []nemesis.Event) {
+	synctest.Test(t, func(t *testing.T) {
+		c, view := fakecluster.New(len(threeMembers)), stableView{time.Now()}
+		f, _ := nemesis.Find(name)
+		active, installed := f.Install(t.Context(), c, view, rand.New(rand.NewPCG(1, 1)))
+		for periodic := active.(nemesis.Periodic); periodic.Rest() >= 0; periodic.Act(t.Context()) {
+			time.Sleep(periodic.Rest())
+		}
+		time.Sleep(time.Second)
+		healing := view.Watch().Now
+		healed := active.Heal(t.Context())
+		events = []nemesis.Event{{ID: 1, Fault: name, Phase: nemesis.Install, Outcome: installed},
+			{ID: 1, Fault: name, Phase: nemesis.Heal, Start: healing, End: view.Watch().Now, Outcome: healed}}
+	})
+	return events
+}
+
+func TestEachPartOfABuiltInScriptHasItsTimesAndItsProof(t *testing.T) {
+	events := playBuiltIn(t, "kill-isolated-leader")
+	require.Empty(t, proof.Examine(events, proof.Run{Members: threeMembers}))
+	require.Equal(t, 1, events[1].Crashes, "the cause depends on it")
+	faults, err := JoinFaults(events)
+	require.NoError(t, err)
+	parts := actions.Of(record.Evidence{Faults: faults})
+	require.Len(t, parts, 2)
+	require.True(t, parts[0].Isolates("n1"))
+	require.Equal(t, []string{"n1"}, parts[1].Killed)
+	require.GreaterOrEqual(t, parts[1].Begun-parts[0].From, 100*time.Millisecond)
+
+	events[1].Parts[1].Install.Processes["n1"] = cluster.ProcessState{State: "running", PID: 1}
+	require.NotEmpty(t, proof.Examine(events, proof.Run{Members: threeMembers}))
+
+	require.Empty(t, proof.Examine(playBuiltIn(t, "pause-isolated-leader"), proof.Run{Members: threeMembers}))
 }

@@ -26,6 +26,7 @@ func (s Script) Filter(keep func(index int) bool) Script {
 		}
 		if steps[i].Form == Choose && steps[i].Name == "" {
 			steps[i].Nodes = nil
+			steps[i].Except = nil
 		}
 	}
 	var kept []Step
@@ -51,6 +52,7 @@ func (s Script) Compact() Script {
 			steps = steps[:n-1]
 			step.After = choice.After
 			step.Nodes = choice.Nodes
+			step.Except = choice.Except
 			step.Name = choice.Name
 		}
 		steps = append(steps, step)
@@ -59,17 +61,17 @@ func (s Script) Compact() Script {
 }
 
 func (s Step) canTakeOver(choice Step) bool {
-	return choice.Form == Choose && s.After == 0 && s.Name == "" && !s.Form.elects() &&
+	return choice.Form == Choose && s.After == 0 && s.Name == "" && !s.Form.elects() && len(s.Except) == 0 &&
 		slices.Equal(s.Nodes, Selector{choice.Name}) && !slices.Contains(s.Others, choice.Name)
 }
 
 func (s Step) uses(name string) bool {
-	return slices.Contains(s.Nodes, name) || slices.Contains(s.Others, name)
+	return slices.Contains(s.terms(), name)
 }
 
 // choice returns the step that only gives the name that s gives.
 func (s Step) choice() Step {
-	choice := Step{After: s.After, Form: Choose, Nodes: s.Nodes, Name: s.Name}
+	choice := Step{After: s.After, Form: Choose, Nodes: s.Nodes, Except: s.Except, Name: s.Name}
 	if s.Form.elects() {
 		choice.Nodes = Selector{Leader}
 	}

@@ -25,6 +25,9 @@ func (s Step) String() string {
 	for _, word := range s.Form.words() {
 		words = append(words, s.field(word))
 	}
+	if len(s.Except) > 0 {
+		words = append(words, "except", s.Except.String())
+	}
 	if s.Mode != "" {
 		words = append(words, "mode", string(s.Mode))
 	}
@@ -49,6 +52,8 @@ func (s Step) field(word string) string {
 		return s.Others.String()
 	case "TIME":
 		return s.Time.String()
+	case "LATEST":
+		return s.Latest.String()
 	case "COUNT":
 		return strconv.Itoa(s.Count)
 	case "LOAD":

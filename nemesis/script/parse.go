@@ -134,7 +134,7 @@ func (p *parser) step(words []string) (s Step, err error) {
 		}
 	}
 	for _, keyword := range clauses {
-		if err := s.setClause(keyword, arguments[keyword]); err != nil {
+		if err := p.setClause(&s, keyword, arguments[keyword]); err != nil {
 			return s, err
 		}
 	}
@@ -145,17 +145,21 @@ func (p *parser) step(words []string) (s Step, err error) {
 }
 
 // clauses lists the keywords that may end a step, in their order.
-var clauses = []string{"mode", "skip", "within", "as"}
+var clauses = []string{"except", "mode", "skip", "within", "as"}
 
 // crashModes lists the values of [Step.Mode].
 var crashModes = append(crashpoint.PowerModes(), crashpoint.Fail)
 
 // setClause sets the field of a clause, unless its argument is empty.
-func (s *Step) setClause(keyword, argument string) (err error) {
+func (p *parser) setClause(s *Step, keyword, argument string) (err error) {
 	switch {
 	case argument == "":
 	case keyword == "as":
 		s.Name = argument
+	case keyword == "except" && s.Form.selects() && !s.Form.elects():
+		s.Except, err = p.selector(argument)
+	case keyword == "except":
+		return fmt.Errorf(`%q takes no "except"`, s.Form)
 	case keyword == "within" && s.Form.awaitsEvent():
 		s.Within, err = parseTime(argument)
 	case keyword == "within":
@@ -199,6 +203,11 @@ func (p *parser) fill(s *Step, field, word string) (err error) {
 		s.Others, err = p.selector(word)
 	case "TIME":
 		s.Time, err = parseTime(word)
+	case "LATEST":
+		s.Latest, err = parseTime(word)
+		if err == nil && s.Latest < s.Time+time.Millisecond {
+			return fmt.Errorf("%v must be longer than %v", s.Latest, s.Time)
+		}
 	case "COUNT":
 		s.Count, err = parseCount(word)
 	case "POINT":

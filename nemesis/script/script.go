@@ -30,10 +30,12 @@ type Step struct {
 	Form   Form
 	Nodes  Selector
 	Others Selector
+	Except Selector      // what Nodes must not select; may be empty
 	Name   string        // the name that "as" gives to the step's nodes; may be empty
 	Time   time.Duration // how long to wait or to stall; for At, since the start of the script
+	Latest time.Duration // the end of a range that begins with Time
 	Within time.Duration // the limit of a wait for an event; 0 leaves it to the player
-	Count  int           // of writes
+	Count  int           // of writes or snapshots
 	Load   string        // one of Loads
 
 	Operation string          // of maintenance
@@ -53,6 +55,8 @@ const (
 	Partition Form = "partition NODES"
 	Cut       Form = "cut NODES from OTHERS"
 	Drop      Form = "drop from NODES to OTHERS"
+	DropTo    Form = "drop to NODES from OTHERS"
+	Separate  Form = "separate NODES"
 	Elect     Form = "elect NODE"
 	HealAll   Form = "heal"
 	Heal      Form = "heal NODES"
@@ -64,42 +68,55 @@ const (
 	Fill         Form = "fill NODE"
 	WriteLarge   Form = "write COUNT large values to NODE"
 
-	Crash      Form = "crash NODES"
-	Start      Form = "start NODES"
-	Pause      Form = "pause NODES"
-	Resume     Form = "resume NODES"
-	CrashAt    Form = "crash NODE at POINT"
-	CrashAgain Form = "then crash at POINT"
-	StallAt    Form = "stall NODE at POINT for TIME"
+	Crash       Form = "crash NODES"
+	Start       Form = "start NODES"
+	Pause       Form = "pause NODES"
+	Resume      Form = "resume NODES"
+	CrashAt     Form = "crash NODE at POINT"
+	CrashAgain  Form = "then crash at POINT"
+	CrashSynced Form = "crash NODES after fsync"
+	StallAt     Form = "stall NODE at POINT for TIME"
 
 	Remove   Form = "remove NODE"
 	Add      Form = "add NODE"
 	Transfer Form = "transfer to NODE"
 
 	Hold          Form = "hold NODE"
+	HoldTransfer  Form = "hold transfer to NODE"
 	LoseResponses Form = "lose responses of NODE"
 	Release       Form = "release"
 
 	Maintain        Form = "run OPERATION on NODE"
 	StopMaintenance Form = "stop maintenance"
 
-	Wait         Form = "wait TIME"
-	At           Form = "at TIME"
-	AwaitLeader  Form = "wait until leader other than NODES"
-	AwaitLeads   Form = "wait until NODES leads"
-	AwaitCatchUp Form = "wait until NODES caught up"
-	AwaitWrites  Form = "wait until COUNT writes"
-	AwaitHit     Form = "wait until NODE is hit"
+	Wait           Form = "wait TIME"
+	WaitBetween    Form = "wait TIME to LATEST"
+	At             Form = "at TIME"
+	AwaitLeader    Form = "wait until leader other than NODES"
+	AwaitLeads     Form = "wait until NODES leads"
+	AwaitCatchUp   Form = "wait until NODES caught up"
+	AwaitTimeout   Form = "wait until NODES lost the leader"
+	AwaitResponse  Form = "wait until NODES responded"
+	AwaitSnapshots Form = "wait until NODE took COUNT snapshots"
+	AwaitWrites    Form = "wait until COUNT writes"
+	AwaitHit       Form = "wait until NODE is hit"
 
 	RequireWrite   Form = "require write"
 	RequireCatchUp Form = "require catch-up"
 )
 
 // Forms lists all forms. A line has the first one that matches it.
-var Forms = []Form{Choose, Isolate, Partition, Cut, Drop, Elect, HealAll, Heal, StopClients, StartClients, SetLoad,
-	Flood, Fill, WriteLarge, Crash, Start, Pause, Resume, CrashAt, CrashAgain, StallAt, Remove, Add, Transfer, Hold,
-	LoseResponses, Release, Maintain, StopMaintenance, Wait, At, AwaitLeader, AwaitLeads, AwaitCatchUp, AwaitWrites,
-	AwaitHit, RequireWrite, RequireCatchUp}
+var Forms = []Form{Choose, Isolate, Partition, Cut, Drop, DropTo, Separate, Elect, HealAll, Heal, StopClients,
+	StartClients, SetLoad, Flood, Fill, WriteLarge, Crash, Start, Pause, Resume, CrashAt, CrashAgain, CrashSynced, StallAt,
+	Remove, Add, Transfer, Hold, HoldTransfer, LoseResponses, Release, Maintain, StopMaintenance, Wait, WaitBetween, At,
+	AwaitLeader, AwaitLeads, AwaitCatchUp, AwaitTimeout, AwaitResponse, AwaitSnapshots, AwaitWrites, AwaitHit,
+	RequireWrite, RequireCatchUp}
+
+// The forms that cut links, and those that kill nodes.
+var (
+	Partitions = []Form{Isolate, Partition, Cut, Drop, DropTo, Separate, Elect}
+	Crashes    = []Form{Crash, CrashAt, CrashSynced}
+)
 
 // Loads lists the values of [Step.Load].
 var Loads = []string{"steady", "burst", "lull", "focus"}
@@ -116,7 +133,9 @@ func (f Form) verb() string { return f.words()[0] }
 
 func (f Form) selects() bool { return strings.Contains(string(f), "NODE") }
 
-func (f Form) awaitsEvent() bool { return strings.HasPrefix(string(f), "wait until ") }
+func (f Form) awaitsEvent() bool {
+	return strings.HasPrefix(string(f), "wait until ") || f == CrashSynced
+}
 
 func (f Form) elects() bool { return f == AwaitLeader || f == AwaitLeads }
 
@@ -137,7 +156,7 @@ func (s Script) Length() (length time.Duration) {
 		if step.Form == At {
 			length = max(length, step.Time)
 		} else {
-			length += step.Time + step.Within
+			length += max(step.Time, step.Latest) + step.Within
 		}
 	}
 	return length

@@ -34,9 +34,12 @@ func TestParse(t *testing.T) {
 // A stored run has its script only as an item of --faults, which ends at a comma and takes a weight after a colon.
 func TestEveryFormSurvivesPrinting(t *testing.T) {
 	example := strings.NewReplacer("NODES", "n1+follower", "NODE", "n2", "OTHERS", "others", "TIME", "1m30.5s",
-		"COUNT", "7", "LOAD", "burst", "OPERATION", "compact", "POINT", `"log Saved #\x2c \"a\x3ab\"; done"`)
+		"LATEST", "2m0s", "COUNT", "7", "LOAD", "burst", "OPERATION", "compact", "POINT", `"log Saved #\x2c \"a\x3ab\"; done"`)
 	for _, form := range Forms {
 		line := example.Replace(string(form))
+		if form.selects() && !form.elects() {
+			line += " except n3"
+		}
 		if form.crashesAtPoint() {
 			line += " mode torn skip 3"
 		}
@@ -58,7 +61,9 @@ func TestAMistakeNamesItsLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                       "the script has no steps",
 		"heal\nkill leader":                      `line 2: there is no step "kill": use choose, isolate`,
-		"crash n1, n2":                           `line 1: cannot read "crash n1, n2": write "crash NODES" or "crash NODE at POINT"; join nodes with +`,
+		"crash n1, n2":                           `line 1: cannot read "crash n1, n2": write "crash NODES" or "crash NODE at POINT" or "crash NODES after fsync"; join nodes with +`,
+		"wait 2s to 1s":                          "1s must be longer than 2s",
+		"wait 1s except n1":                      `takes no "except"`,
 		"\n\nstart victim":                       `line 3: "victim" selects no nodes`,
 		"wait 5":                                 `line 1: "5" is not a time`,
 		"wait -1s":                               `"-1s" is not a time`,
@@ -110,6 +115,8 @@ func TestWithoutKeepsTheNamesInUse(t *testing.T) {
 		s.Without(0, 1).String())
 	assert.Equal(t, "isolate leader; choose leader as new; crash new; heal", s.Without(1, 2).String())
 	assert.Equal(t, "heal", s.Without(0, 3).String())
+	assert.Equal(t, "choose leader as old; choose any except old as next; start next",
+		mustParse(t, "pause leader as old; crash any except old as next; start next").Without(0, 2).String())
 	for from := range s.Steps {
 		fewer := s.Without(from, from+1)
 		assert.Equal(t, s.Size()-1, fewer.Size())
@@ -166,6 +173,7 @@ func TestResolve(t *testing.T) {
 		require.Equal(t, []string{"n2", "n3", "n5"}, resolve("others", "n1", "n4"))
 		require.Len(t, resolve("follower+follower+any"), 3)
 		require.Len(t, resolve("majority"), 3)
+		require.Len(t, resolve("half"), 2)
 		require.NotContains(t, resolve("majority"), "n3")
 
 		r.Name("named", []string{"n1", "n2", "n4"})

@@ -18,12 +18,13 @@ const (
 	Followers = "followers" // all nodes but the leader
 	Any       = "any"       // one node at random
 	Minority  = "minority"  // followers, until the selection is the largest minority
+	Half      = "half"      // followers, until the selection is half of the nodes, rounded down
 	Majority  = "majority"  // followers, until the selection is the smallest majority
 	Others    = "others"    // all remaining nodes
 	All       = "all"       // like Others, but reads better in the first place
 )
 
-var roles = []string{Leader, Follower, Followers, Any, Minority, Majority, Others, All}
+var roles = []string{Leader, Follower, Followers, Any, Minority, Half, Majority, Others, All}
 
 var (
 	nodePattern = regexp.MustCompile(`^n[1-9][0-9]*$`)
@@ -32,10 +33,12 @@ var (
 
 func (s Selector) String() string { return strings.Join(s, "+") }
 
+func (s Step) terms() []string { return slices.Concat(s.Nodes, s.Others, s.Except) }
+
 // NodeIDs returns the nodes that the script selects by their IDs, sorted.
 func (s Script) NodeIDs() (ids []string) {
 	for _, step := range s.Steps {
-		for _, term := range slices.Concat(step.Nodes, step.Others) {
+		for _, term := range step.terms() {
 			if nodePattern.MatchString(term) {
 				ids = append(ids, term)
 			}
@@ -71,6 +74,9 @@ func (r *Resolver) Name(name string, nodes []string) {
 	}
 }
 
+// Named returns the nodes that have a name, or nil.
+func (r *Resolver) Named(name string) []string { return r.names[name] }
+
 // Resolve returns the nodes of a selector, sorted, except those in taken. It fails if a role has no node left.
 func (r *Resolver) Resolve(s Selector, taken []string) ([]string, error) {
 	var selected []string
@@ -102,6 +108,8 @@ func (r *Resolver) term(term string, free []string, size int) ([]string, error) 
 		return except(free, []string{r.cluster.LatestLeader()}), nil
 	case Minority:
 		return r.followers(free, (total-1)/2-size)
+	case Half:
+		return r.followers(free, total/2-size)
 	case Majority:
 		return r.followers(free, total/2+1-size)
 	case Any:

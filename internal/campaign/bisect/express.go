@@ -57,11 +57,11 @@ func stepsFor(p nemesis.Planned, variant int) []script.Step {
 func variantsOf(name string) []string {
 	const anySize = 3 // a cluster that is too small for a script fails to play it
 	fault, _ := nemesis.Find(name)
-	if len(fault.Steps) > 0 {
-		return []string{strings.Join(fault.Steps, "\n")}
-	}
 	if variants, simple := equivalents[name]; simple {
 		return variants
+	}
+	if len(fault.Steps) > 0 {
+		return []string{strings.Join(fault.Steps, "\n")}
 	}
 	var parts []string
 	for _, simpler := range fault.Simpler(anySize, false) {

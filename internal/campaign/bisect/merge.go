@@ -119,6 +119,7 @@ func (m *merger) addFault(steps []script.Step, sameNode bool) {
 	for i, step := range steps {
 		step.Nodes = rename(step.Nodes)
 		step.Others = rename(step.Others)
+		step.Except = rename(step.Except)
 		if i == 0 && sameNode && m.victim != "" && step.Name == anyVictim {
 			step.Nodes = script.Selector{m.victim}
 		}
@@ -170,11 +171,9 @@ var undoing = []struct {
 	changes, ends []script.Form
 	undo          script.Step
 }{
-	{[]script.Form{script.Isolate, script.Partition, script.Cut, script.Drop, script.Elect},
-		[]script.Form{script.Heal, script.HealAll}, script.Step{Form: script.HealAll}},
+	{script.Partitions, []script.Form{script.Heal, script.HealAll}, script.Step{Form: script.HealAll}},
 	{[]script.Form{script.Pause}, []script.Form{script.Resume}, script.Step{Form: script.Resume, Nodes: allNodes}},
-	{[]script.Form{script.Crash, script.CrashAt}, []script.Form{script.Start},
-		script.Step{Form: script.Start, Nodes: allNodes}},
+	{script.Crashes, []script.Form{script.Start}, script.Step{Form: script.Start, Nodes: allNodes}},
 	{[]script.Form{script.Hold, script.LoseResponses}, []script.Form{script.Release}, script.Step{Form: script.Release}},
 	{[]script.Form{script.Maintain}, []script.Form{script.StopMaintenance}, script.Step{Form: script.StopMaintenance}},
 	{[]script.Form{script.Remove}, []script.Form{script.Add}, script.Step{Form: script.Add}},

@@ -61,10 +61,8 @@ func Of(e record.Evidence) (all []Action) {
 		if f.Attempt == record.Skipped {
 			continue
 		}
-		for _, earlier := range f.LeadUp {
-			all = append(all, whole(earlier))
-			f.Begun = max(f.Begun, earlier.To)
-			f.CutAtTimes = nil
+		for _, part := range f.Parts {
+			all = append(all, whole(part))
 		}
 		parts := slices.Concat(requests(f), leaderFailures(f, e.Observations), maintenance(f))
 		for _, part := range slices.Concat(parts, quorumTest(f, e.Observations)) {
@@ -72,7 +70,7 @@ func Of(e record.Evidence) (all []Action) {
 			part.Within = f.Name
 			all = append(all, part)
 		}
-		if len(parts) == 0 || f.Membership == nil && !f.Routine {
+		if f.Parts == nil && (len(parts) == 0 || f.Membership == nil && !f.Routine) {
 			all = append(all, whole(f))
 		}
 	}

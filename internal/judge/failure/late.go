@@ -41,7 +41,7 @@ func (s *symptom) establishedAt(ops []history.Op, faults []*fault) time.Duration
 
 // onlyKills reports whether the fault did nothing but kill one node, at once.
 func (f *fault) onlyKills(node string) bool {
-	others := len(f.hits) + len(f.TriggerKills) + len(f.RestartedFirst) + len(f.Links) + len(f.LeadUp) + len(f.Maintenance)
+	others := len(f.hits) + len(f.TriggerKills) + len(f.RestartedFirst) + len(f.Links) + len(f.Maintenance)
 	return (f.cause == PowerLoss || f.cause == Kill) && slices.Equal(f.killed, []string{node}) && others == 0 &&
 		!f.killsAfterWaiting()
 }

@@ -54,9 +54,13 @@ func (s *symptom) tell(f *checker.Failure, run Run) {
 }
 
 // parts returns the actions of a fault that is a suspect as a whole although it has several: a reconfiguration, or a
-// fault with a lead-up. The calls of a maintenance operation are no such parts.
+// partition in stages. The calls of a maintenance operation are no such parts. Nor are those of a built-in script
+// with another cause, whose last partition would hide that cause.
 func (f *fault) parts(all []actions.Action) []actions.Action {
 	if f.source.Operation != "" || f.source.Within != "" && len(f.source.Steps()) == 0 {
+		return nil
+	}
+	if f.source.Heal.Parts != nil && f.cause != Partition {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(a actions.Action) bool {

@@ -198,9 +198,6 @@ func (v *verifier) install() {
 	v.reconfigured()
 	v.quorumChanged()
 	v.podsHit()
-	for _, a := range v.LeadUpActions() {
-		v.acted(a, v.Start)
-	}
 	for _, o := range v.Orders {
 		if o.After < o.Before || o.After == o.Before && o.What != "applied" {
 			v.contradict("%s received an admin command to change its %s, but the value is still %d", o.Node, o.What, o.After)
@@ -243,6 +240,9 @@ func (v *verifier) heal() {
 	}
 	if v.fault().RecordsActions() {
 		v.combined()
+	}
+	for _, a := range v.PartActions() {
+		v.acted(a, installed.Start)
 	}
 	if v.fault().Maintenance() != "" && v.Untested == "" && !nemesis.AnySucceeded(installed.Maintenance) {
 		v.needs(nemesis.OfMaintenance)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"coup/cluster"
-	"coup/internal/plaintext"
+	"coup/nemesis/script"
 )
 
 // A clock describes a fault that skews the clock of one running node. A node that does not serve lease reads, which is
@@ -20,31 +20,21 @@ type clock struct {
 	set       cluster.ClockFaults // set by the user; if zero, each injection calls draw
 }
 
-// The limits of clock faults. A smaller skew would take too long to verify.
-const (
-	minDrift = 0.02 // minimum difference between the rate and 1
-	maxRate  = 100
-	minJump  = 200 * time.Millisecond
-	maxJump  = time.Minute
-)
-
 var rateOfClock = Parameter[cluster.ClockFaults]{
-	meaning: fmt.Sprintf("a rate from %g to %g that differs from 1 by at least %g", 1.0/maxRate,
-		float64(maxRate), minDrift),
-	show: func(f cluster.ClockFaults) string { return strconv.FormatFloat(f.Rate, 'g', -1, 64) },
+	meaning: script.Rates,
+	show:    func(f cluster.ClockFaults) string { return strconv.FormatFloat(f.Rate, 'g', -1, 64) },
 	set: func(_ cluster.ClockFaults, value string) (cluster.ClockFaults, bool) {
-		rate, err := strconv.ParseFloat(value, 64)
-		return cluster.ClockFaults{Rate: rate}, err == nil && rate >= 1.0/maxRate && rate <= maxRate &&
-			math.Abs(rate-1) >= minDrift-1e-9
+		rate, err := script.ParseRate(value)
+		return cluster.ClockFaults{Rate: rate}, err == nil
 	},
 }
 
 var jumpOfClock = Parameter[cluster.ClockFaults]{
-	meaning: fmt.Sprintf("a duration from %v to %v, or a negative one to jump backward", minJump, maxJump),
+	meaning: script.Jumps,
 	show:    func(f cluster.ClockFaults) string { return f.Jump.String() },
 	set: func(_ cluster.ClockFaults, value string) (cluster.ClockFaults, bool) {
-		jump, err := plaintext.ParseDuration(value)
-		return cluster.ClockFaults{Jump: jump}, err == nil && jump.Abs() >= minJump && jump.Abs() <= maxJump
+		jump, err := script.ParseJump(value)
+		return cluster.ClockFaults{Jump: jump}, err == nil
 	},
 }
 
@@ -111,6 +101,7 @@ func (k clock) install(ctx context.Context, s *Scene) (Installed, Outcome) {
 type skewedClock struct {
 	Broken
 	before, begun clockReading // readings just before and just after the latest change
+	ordered       func()       // if not nil, it is called after each change, before the proof
 }
 
 // Heal implements Installed. It verifies that the clock runs at the correct rate again. The offset remains, because a
@@ -152,6 +143,9 @@ func (w *skewedClock) inject(ctx context.Context, f cluster.ClockFaults, o *Outc
 func (w *skewedClock) set(ctx context.Context, f cluster.ClockFaults) (map[string]cluster.Failpoints, error) {
 	if err := w.order(ctx, f); err != nil {
 		return nil, err
+	}
+	if w.ordered != nil {
+		w.ordered()
 	}
 	return w.proof(ctx, f)
 }

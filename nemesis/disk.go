@@ -121,6 +121,13 @@ const WriteTime = 8 * time.Second
 
 // begin breaks the disk. If the node must survive, it then waits until an fsync has been delayed.
 func (b *BrokenDisk) begin(ctx context.Context, f cluster.DiskFaults) (map[string]cluster.Failpoints, error) {
+	if broken, err := b.inject(ctx, f); err != nil || b.Disk.Ends != "" {
+		return map[string]cluster.Failpoints{b.Node: broken}, err
+	}
+	return b.awaitDelay(ctx)
+}
+
+func (b *BrokenDisk) inject(ctx context.Context, f cluster.DiskFaults) (cluster.Failpoints, error) {
 	// Read the counters first. The response to BreakDisk may already include the only call that the fault ever hits,
 	// because that call makes the node exit or block.
 	intact, unrequested := b.Breaker.Failpoints(ctx, b.Node)
@@ -128,9 +135,10 @@ func (b *BrokenDisk) begin(ctx context.Context, f cluster.DiskFaults) (map[strin
 	if b.before = intact.Disk.Counts; unrequested != nil {
 		b.before = broken.Disk.Counts
 	}
-	if err != nil || b.Disk.Ends != "" {
-		return map[string]cluster.Failpoints{b.Node: broken}, err
-	}
+	return broken, err
+}
+
+func (b *BrokenDisk) awaitDelay(ctx context.Context) (map[string]cluster.Failpoints, error) {
 	return b.showsWithin(ctx, WriteTime, func(now cluster.Failpoints) error {
 		if now.Disk.Counts.SyncsDelayed <= b.before.SyncsDelayed {
 			return fmt.Errorf("%s did not call fsync", b.Node)

@@ -107,11 +107,8 @@ func (f Fault) Check(c cluster.Cluster) error {
 	if n := len(c.Nodes()); n < f.Minimum {
 		return fmt.Errorf("%s needs at least %d nodes: this cluster has %d", f.Name, f.Minimum, n)
 	}
-	if f.Failpoints && !byMachine(c, f.Below) {
-		if err := failpointsOf(c); err != nil {
-			if m, ok := c.(cluster.MachineBreaker); ok && f.Below != "" {
-				err = fmt.Errorf("%w, or a machine that can inject the fault from outside (%w)", err, m.ByMachine(f.Below))
-			}
+	if f.Failpoints {
+		if err := toInject(c, f.Below); err != nil {
 			return fmt.Errorf("%s needs %w", f.Name, err)
 		}
 	}
@@ -157,6 +154,18 @@ func (f Fault) Requirements() string {
 		text += " with failpoints"
 	}
 	return text + f.Needs
+}
+
+// toInject is like an [Ability] that requires failpoints, or a machine that can break a part, which may be empty.
+func toInject(c cluster.Cluster, part cluster.Part) error {
+	if byMachine(c, part) {
+		return nil
+	}
+	err := failpointsOf(c)
+	if m, ok := c.(cluster.MachineBreaker); err != nil && ok && part != "" {
+		return fmt.Errorf("%w, or a machine that can inject the fault from outside (%w)", err, m.ByMachine(part))
+	}
+	return err
 }
 
 // byMachine reports whether the environment breaks part from outside the program, instead of through the program's

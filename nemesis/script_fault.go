@@ -41,6 +41,11 @@ func (sp scriptPlayer) fault() Fault {
 	f.Name = ScriptFault
 	f.Summary = "play a script of faults, again and again"
 	f.Details = "Whatever the script leaves in place is healed when it ends."
+	if f.Failpoints = sp.script.Has(script.Breakages...); sp.script.Has(script.SlowSyncs) {
+		f.Below = cluster.Disk
+	} else if f.Failpoints {
+		f.Below = cluster.Clock
+	}
 	f.Suits = func(c cluster.Cluster) error { return canPlay(sp.script, c) }
 	// The value is the whole script, so a stored run needs no other file.
 	f.Value = Value{Meaning: "the path of the script, or its steps, separated by semicolons", Now: sp.script.String(),

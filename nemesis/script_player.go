@@ -66,6 +66,7 @@ type player struct {
 	network                 playerNetwork
 	members                 playerMembers
 	processes               map[string]*playerProcess
+	breakages               []*breakage // those that have not been repaired
 	calls                   []*maintenanceCalls
 	resumeClients           func()        // nil unless the clients are stopped
 	flooded                 int           // the writes that the latest flood got accepted
@@ -279,7 +280,8 @@ func (p *player) Heal(ctx context.Context) Outcome {
 	p.proofs.Wait()
 	p.startClients()
 	// The held bytes follow the links, because a partition may keep their sender from retransmitting them.
-	parts := Compose(p.scene.Cluster).Then(p.healProcesses).Then(p.healNetwork).Then(p.healConnections)
+	parts := Compose(p.scene.Cluster).Then(p.healProcesses).Then(p.healMachines)
+	parts.Then(p.healNetwork).Then(p.healConnections)
 	parts.Failure = p.failure
 	o := parts.Heal(ctx)
 	o.Combination = new(Combination)

@@ -68,7 +68,7 @@ func (p *player) isRunning(ctx context.Context, node string) bool {
 func (p *player) mayHang(node string) bool {
 	status := p.watcher.Watch().node(node)
 	due := time.Duration(p.processes[node].resumed.Load()) + silenceAllowed + cluster.TraitsOf(p.scene.Cluster).Start
-	return !status.Responded && status.Asked > due && slices.Contains(p.majority(), node)
+	return len(p.breakages) == 0 && !status.Responded && status.Asked > due && slices.Contains(p.majority(), node)
 }
 
 // checkStrikable returns an error unless the nodes run and respond. The run must judge one that has exited or hangs,

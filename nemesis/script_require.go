@@ -99,6 +99,8 @@ func (p *player) checkTestable() error {
 		return errCutShort
 	case !judges || !watched:
 		return errors.New("coup cannot watch the clients")
+	case len(p.breakages) > 0:
+		return errors.New("a clock or a disk is faulty, so the cluster need not make progress")
 	case p.isHolding():
 		return errors.New("messages are held, so the cluster need not make progress")
 	case slices.ContainsFunc(p.calls, func(m *maintenanceCalls) bool { return !m.stopped }):

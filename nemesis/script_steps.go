@@ -44,6 +44,11 @@ var primitives = map[script.Form]primitive{
 	script.CrashSynced: {(*player).crashSynced, true, []Ability{toRestart, toSeeCalls, toWait}},
 	script.StallAt:     {(*player).arm, true, []Ability{toSeeCalls, toWait}},
 
+	script.ShiftClock: {(*player).shiftClock, true, []Ability{toSkewClocks}},
+	script.ScaleClock: {(*player).scaleClock, true, []Ability{toSkewClocks}},
+	script.SlowSyncs:  {(*player).slowSyncs, true, []Ability{toSlowDisks}},
+	script.Repair:     {(*player).repair, true, nil},
+
 	script.Remove:   {(*player).remove, true, []Ability{toRemoveMember}},
 	script.Add:      {(*player).add, true, []Ability{toRemoveMember}},
 	script.Transfer: {(*player).transfer, true, []Ability{toTransferLeadership}},

@@ -266,6 +266,9 @@ func (f *scriptedFault) Heal(ctx context.Context) Outcome {
 	o.Crashes, o.Untested = 0, ""
 	for i, a := range o.Parts {
 		o.Untested = cmp.Or(o.Untested, a.Heal.Untested)
+		if o.Failpoints == nil { // an earlier attempt may have repaired it
+			o.Failpoints = a.Heal.Failpoints
+		}
 		for node, state := range a.Install.Processes {
 			if _, seen := o.Processes[node]; !seen && a.Heal.Result == ResultHealed { // a step has resumed it
 				o.Processes[node] = a.Heal.Processes[node]

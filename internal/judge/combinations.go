@@ -53,6 +53,7 @@ func addActions(f *record.Fault, all []nemesis.ScriptAction) {
 		})
 		f.Actions, f.CrashHits = append(f.Actions, action), append(f.CrashHits, action.CrashHits...)
 		f.Restarted = append(f.Restarted, nemesis.Without(action.Killed, f.Restarted...)...)
+		f.Clocks = append(f.Clocks, action.Clocks...)
 		f.Lost = cmp.Or(f.Lost, action.Lost)
 	}
 }

@@ -54,6 +54,10 @@ func (s Step) field(word string) string {
 		return s.Time.String()
 	case "LATEST":
 		return s.Latest.String()
+	case "OFFSET", "DELAY":
+		return s.Offset.String()
+	case "RATE":
+		return strconv.FormatFloat(s.Rate, 'g', -1, 64)
 	case "COUNT":
 		return strconv.Itoa(s.Count)
 	case "LOAD":

@@ -208,6 +208,12 @@ func (p *parser) fill(s *Step, field, word string) (err error) {
 		if err == nil && s.Latest < s.Time+time.Millisecond {
 			return fmt.Errorf("%v must be longer than %v", s.Latest, s.Time)
 		}
+	case "DELAY":
+		s.Offset, err = parseTime(word)
+	case "OFFSET":
+		s.Offset, err = ParseJump(word)
+	case "RATE":
+		s.Rate, err = ParseRate(word)
 	case "COUNT":
 		s.Count, err = parseCount(word)
 	case "POINT":

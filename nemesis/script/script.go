@@ -38,6 +38,9 @@ type Step struct {
 	Count  int           // of writes or snapshots
 	Load   string        // one of Loads
 
+	Offset time.Duration // of a clock, or the delay of each fsync
+	Rate   float64       // of a clock
+
 	Operation string          // of maintenance
 	Point     string          // AnyCall, RareCall, or the name of a crash point
 	Mode      crashpoint.Mode // of a crash at that point; empty leaves it to the player
@@ -77,6 +80,11 @@ const (
 	CrashSynced Form = "crash NODES after fsync"
 	StallAt     Form = "stall NODE at POINT for TIME"
 
+	ShiftClock Form = "shift clock of NODE by OFFSET"
+	ScaleClock Form = "scale clock of NODE by RATE"
+	SlowSyncs  Form = "delay fsyncs of NODES by DELAY"
+	Repair     Form = "repair NODES"
+
 	Remove   Form = "remove NODE"
 	Add      Form = "add NODE"
 	Transfer Form = "transfer to NODE"
@@ -108,14 +116,15 @@ const (
 // Forms lists all forms. A line has the first one that matches it.
 var Forms = []Form{Choose, Isolate, Partition, Cut, Drop, DropTo, Separate, Elect, HealAll, Heal, StopClients,
 	StartClients, SetLoad, Flood, Fill, WriteLarge, Crash, Start, Pause, Resume, CrashAt, CrashAgain, CrashSynced, StallAt,
-	Remove, Add, Transfer, Hold, HoldTransfer, LoseResponses, Release, Maintain, StopMaintenance, Wait, WaitBetween, At,
-	AwaitLeader, AwaitLeads, AwaitCatchUp, AwaitTimeout, AwaitResponse, AwaitSnapshots, AwaitWrites, AwaitHit,
-	RequireWrite, RequireCatchUp}
+	ShiftClock, ScaleClock, SlowSyncs, Repair, Remove, Add, Transfer, Hold, HoldTransfer, LoseResponses, Release, Maintain,
+	StopMaintenance, Wait, WaitBetween, At, AwaitLeader, AwaitLeads, AwaitCatchUp, AwaitTimeout, AwaitResponse,
+	AwaitSnapshots, AwaitWrites, AwaitHit, RequireWrite, RequireCatchUp}
 
-// The forms that cut links, and those that kill nodes.
+// The forms that cut links, those that kill nodes, and those that Repair undoes.
 var (
 	Partitions = []Form{Isolate, Partition, Cut, Drop, DropTo, Separate, Elect}
 	Crashes    = []Form{Crash, CrashAt, CrashSynced}
+	Breakages  = []Form{ShiftClock, ScaleClock, SlowSyncs}
 )
 
 // Loads lists the values of [Step.Load].

@@ -34,7 +34,8 @@ func TestParse(t *testing.T) {
 // A stored run has its script only as an item of --faults, which ends at a comma and takes a weight after a colon.
 func TestEveryFormSurvivesPrinting(t *testing.T) {
 	example := strings.NewReplacer("NODES", "n1+follower", "NODE", "n2", "OTHERS", "others", "TIME", "1m30.5s",
-		"LATEST", "2m0s", "COUNT", "7", "LOAD", "burst", "OPERATION", "compact", "POINT", `"log Saved #\x2c \"a\x3ab\"; done"`)
+		"LATEST", "2m0s", "OFFSET", "-3s", "DELAY", "50ms", "RATE", "0.5",
+		"COUNT", "7", "LOAD", "burst", "OPERATION", "compact", "POINT", `"log Saved #\x2c \"a\x3ab\"; done"`)
 	for _, form := range Forms {
 		line := example.Replace(string(form))
 		if form.selects() && !form.elects() {
@@ -65,6 +66,8 @@ func TestAMistakeNamesItsLine(t *testing.T) {
 		"wait 2s to 1s":                          "1s must be longer than 2s",
 		"wait 1s except n1":                      `takes no "except"`,
 		"\n\nstart victim":                       `line 3: "victim" selects no nodes`,
+		"shift clock of n1 by 1ms":               `"1ms" is not a duration from 200ms`,
+		"scale clock of n1 by NaN":               `"nan" is not a rate`,
 		"wait 5":                                 `line 1: "5" is not a time`,
 		"wait -1s":                               `"-1s" is not a time`,
 		"wait until 0 writes":                    `"0" is not a number`,

@@ -48,6 +48,9 @@ func (v *verifier) acted(a nemesis.ScriptAction, start time.Duration) {
 		}
 		undone.linksRestored()
 		undone.alive(a.Install)
+		if len(a.Install.Failpoints) > 0 {
+			undone.failpointsCleared(undone.fault().Class, a.Install)
+		}
 	}
 	for _, d := range append(done.discrepancies, undone.discrepancies...) {
 		v.addDiscrepancy(d.Missing, "in its action at %s, %s", at(a.Install.Start), d.Text)

@@ -35,7 +35,7 @@ heal candidate`
 	candidacy = "choose follower as candidate" + electorate + `
 cut outside from voters
 separate voters
-wait 100ms
+wait 350ms
 cut outside from candidate
 `
 	// openElection lets the voters elect another node.

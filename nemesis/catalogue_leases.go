@@ -30,7 +30,7 @@ func claimLinksAndLeader(_ context.Context, s *Scene, _ *scripted) error {
 }
 
 // rewindScript partitions first, because a leader that still reaches its followers renews its lease by the new time.
-const rewindScript = "isolate leader as old; shift clock of old by -%v"
+const rewindScript = "isolate leader as old; wait 250ms; shift clock of old by -%v"
 
 // rewindLeader finds leases that are measured with the wall clock.
 var rewindLeader = scripted{

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"coup/cluster"
 	"coup/nemesis/script"
 )
 
@@ -152,6 +154,48 @@ func (c *churn) poll(ctx context.Context) []script.Step {
 		return append(c.depose(leader), wait)
 	}
 	return []script.Step{wait}
+}
+
+// crashBridge leaves one node as the only link between two halves, and crashes it repeatedly.
+var crashBridge = scripted{
+	inject: `
+choose follower as bridge
+choose minority except bridge as far
+choose all except bridge+far as near
+cut far from near
+after 250ms: crash bridge`,
+	held:    "wait 50ms to 400ms; start bridge; wait 300ms to 1.5s; crash bridge",
+	healing: "heal",
+	targets: "bridge",
+	vary:    crashForever,
+}.on(Fault{
+	Name: "crash-bridge", Summary: "partition the cluster into two halves joined by a single node, and crash that node " +
+		"repeatedly",
+	Details: "Each half can form a majority with the bridge node. If that node loses any state in a crash, two leaders " +
+		"can be elected.",
+	Affects: SomeTargets,
+	Class:   ClassProcess, Evidence: []Evidence{OfDeath, OfLinks}, Groups: []string{"process"}, Instant: true,
+	Minimum: 3, Uses: []Ability{ToCut, ToKill}, Proof: ProbesProof + "; " + killProof,
+})
+
+func crashForever(_ context.Context, s *Scene, sc *scripted) error {
+	followers := Shuffled(s.others(), s.Rand)
+	bridge, far := followers[:1], followers[1:1+len(followers)/2]
+	if err := Claim(s.View, ClaimLinks, Resource{TheProcess, bridge[0]}); err != nil {
+		return err
+	}
+	var steps []script.Step
+	for _, turn := range DrawRhythm(s.Rand) {
+		steps = append(steps, script.Step{After: turn.down, Form: script.Start, Nodes: bridge},
+			script.Step{After: turn.up, Form: script.Crash, Nodes: bridge})
+	}
+	if cluster.IsSequential(s.Cluster) { // no time passes in an injection
+		sc.inject = strings.Replace(sc.inject, "after 250ms:", "", 1)
+	}
+	sc.cast = map[string][]string{"bridge": bridge, "far": far}
+	sc.held = ""
+	sc.more = func(context.Context) []script.Step { return slices.Clone(steps) }
+	return nil
 }
 
 func claimLeader(_ context.Context, s *Scene, _ *scripted) error {

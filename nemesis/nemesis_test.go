@@ -321,16 +321,17 @@ func TestTheBridgeCrashesUntilItIsHealed(t *testing.T) {
 	require.Greater(t, healed.Crashes, 3)
 	require.Equal(t, len(f.Present)+healed.Crashes, f.PIDs, "each crash is counted, and followed by a start")
 
-	f = newFake(5)
-	f.Virtual = true
-	in, out = crashBridge.Install(t.Context(), f, leaders{"n1"}, seeded(3))
-	require.Equal(t, ResultInstalled, out.Result, out.Reason)
-	f.Fails = []string{"kill"}
-	bridge = in.(Periodic)
-	for bridge.Rest() >= 0 {
-		bridge.Act(t.Context())
+	for _, call := range []string{"kill", "restart"} {
+		f = newFake(5)
+		f.Virtual = true
+		in, out = crashBridge.Install(t.Context(), f, leaders{"n1"}, seeded(3))
+		require.Equal(t, ResultInstalled, out.Result, out.Reason)
+		f.Fails = []string{call}
+		play(t, in, 4)
+		require.Negative(t, in.(Periodic).Rest())
+		f.Fails = nil
+		require.Contains(t, in.Heal(t.Context()).StepError(), call+" failed")
 	}
-	require.Contains(t, in.Heal(t.Context()).Reason, "kill failed")
 }
 
 // Catches a goroutine, a timer or a wait in the simulator.

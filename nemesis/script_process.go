@@ -29,9 +29,10 @@ type playerProcess struct {
 
 	// These belong to whoever has entered the gate: a step, or the watch for a crash point.
 	gate
-	down    *dead           // of the latest kill; nil before the first
-	kills   []*ScriptAction // since it was last seen to run
-	pending []Installed     // what is still to be undone
+	down      *dead           // of the latest kill; nil before the first
+	kills     []*ScriptAction // since it was last seen to run
+	unstarted error           // of the latest attempt to start it
+	pending   []Installed     // what is still to be undone
 
 	resumed atomic.Int64 // when it was last restarted, or its pause or stall ended
 }
@@ -81,6 +82,7 @@ func (p *player) checkStrikable(ctx context.Context, nodes []string) error {
 			return fmt.Errorf("%s has crashed", node)
 		case p.processes[node].paused != nil:
 			return fmt.Errorf("%s is paused", node)
+		case p.builtIn: // it strikes regardless, as a single fault does
 		case !p.isRunning(ctx, node):
 			return fmt.Errorf("%s has exited", node)
 		case p.mayHang(node):
@@ -192,7 +194,9 @@ func (p *player) noteReturn(nodes ...string) {
 func (p *player) killNode(ctx context.Context, a *ScriptAction) error {
 	process := p.processes[a.Install.Targets[0]]
 	down, states, err := KillNodes(ctx, p.scene.Cluster, a.Install.Targets)
-	process.down = down
+	if err == nil || process.down == nil { // healing restarts the node in either case
+		process.down = down
+	}
 	process.kills = append(process.kills, a)
 	p.prove(a, Outcome{Processes: states}, err)
 	return err
@@ -205,7 +209,7 @@ func (p *player) restartNode(ctx context.Context, node string) bool {
 	for _, a := range process.kills {
 		a.Heal.Start = cmp.Or(a.Heal.Start, p.now())
 	}
-	if p.By.Revive(ctx, node) != nil {
+	if process.unstarted = p.By.Revive(ctx, node); process.unstarted != nil {
 		return false
 	}
 	process.resumed.Store(int64(p.now()))

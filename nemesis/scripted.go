@@ -135,8 +135,7 @@ type scriptedFault struct {
 
 	queue, last []script.Step // what is left of held and healing
 	hit         []string      // the targets
-	leadUp      int           // the number of actions of the injection
-	changes     int           // of the partition, since then
+	changes     int           // of the partition, since the injection
 }
 
 // take plays one step.
@@ -186,8 +185,12 @@ func (f *scriptedFault) injected(ctx context.Context, err error) Outcome {
 	p.failure = nil
 	if n := &p.network; len(n.cuts) > 0 { // checkers rely on the cut that holds from now on
 		o.Links = slices.Clone(n.partition.Left)
-		if err == nil {
-			o.Probes, err = n.partition.Become(ctx, o.Links)
+		var unopened error
+		o.Probes, unopened = n.partition.probeLinks(ctx, minus(allLinks(n.partition.Nodes), o.Links),
+			func(cluster.Link) bool { return true })
+		err = cmp.Or(err, unopened)
+		for _, c := range n.cuts {
+			o.Probes = append(o.Probes, c.Install.Probes...)
 		}
 	}
 	if traps := p.network.traps; traps != nil {
@@ -202,7 +205,6 @@ func (f *scriptedFault) injected(ctx context.Context, err error) Outcome {
 	if err == nil {
 		o.Notes = f.takeNotes()
 	}
-	f.leadUp = len(p.actions)
 	f.hit = o.Targets
 	return o.Unless(err)
 }
@@ -242,6 +244,9 @@ func (f *scriptedFault) proceed(ctx context.Context) error {
 			break
 		}
 		p.noteOmission(step, f.take(ctx, step))
+		for _, node := range p.nodes {
+			p.fail(p.processes[node].unstarted)
+		}
 	}
 	p.proofs.Wait()
 	if !slices.Equal(before, p.cutNow()) {
@@ -263,18 +268,15 @@ func (f *scriptedFault) Heal(ctx context.Context) Outcome {
 	o := p.Heal(ctx)
 	o.Parts, o.Combination = o.Combination.Actions, nil
 	o.Targets, o.Changes, o.Notes = f.hit, f.changes, notes
-	o.Crashes, o.Untested = 0, ""
-	for i, a := range o.Parts {
+	o.Untested = ""
+	for _, a := range o.Parts {
 		o.Untested = cmp.Or(o.Untested, a.Heal.Untested)
 		if o.Failpoints == nil { // an earlier attempt may have repaired it
 			o.Failpoints = a.Heal.Failpoints
 		}
-		for node, state := range a.Install.Processes {
+		for node := range a.Install.Processes {
 			if _, seen := o.Processes[node]; !seen && a.Heal.Result == ResultHealed { // a step has resumed it
 				o.Processes[node] = a.Heal.Processes[node]
-			}
-			if i >= f.leadUp && state.State == "dead" {
-				o.Crashes++
 			}
 		}
 	}

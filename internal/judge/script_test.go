@@ -183,3 +183,24 @@ func TestEachPartOfABuiltInScriptHasItsTimesAndItsProof(t *testing.T) {
 
 	require.Empty(t, proof.Examine(playBuiltIn(t, "pause-isolated-leader"), proof.Run{Members: threeMembers}))
 }
+
+// A fault that overlaps the script may record the process that one of its steps has started.
+func TestANewProcessMayHaveBeenSeenBeforeItsScriptEnds(t *testing.T) {
+	events := playBuiltIn(t, "kill-isolated-leader")
+	restarted := events[1].Processes["n1"]
+	events[1].Parts[1].Heal = nemesis.Event{Fault: "kill-node", Phase: nemesis.Heal, End: events[1].End,
+		Outcome: nemesis.Outcome{Result: nemesis.ResultHealed, Processes: events[1].Processes}}
+	seen := nemesis.Event{ID: 2, Outcome: nemesis.Outcome{Processes: map[string]cluster.ProcessState{"n1": restarted}}}
+	run := proof.Run{Members: threeMembers}
+	require.Empty(t, proof.Examine([]nemesis.Event{events[0], seen, events[1]}, run))
+	require.NotEmpty(t, proof.Examine([]nemesis.Event{seen, events[0], events[1]}, run), "it is an old process")
+}
+
+// The checkers of leases and locks look at whole faults.
+func TestAScriptHasTheClockFaultsOfItsActions(t *testing.T) {
+	events := playScript(t, "pause n1; wait 1s")
+	events[1].Combination.Actions[0].Install.Clocks = map[string]cluster.ClockFaults{"n1": {Rate: 0.5}}
+	faults, err := JoinFaults(events)
+	require.NoError(t, err)
+	require.Equal(t, []record.Clock{{Node: "n1", Rate: 0.5}}, faults[0].Clocks)
+}

@@ -18,6 +18,17 @@ func (v *verifier) combined() {
 	}
 }
 
+// partsActed checks the actions of a built-in script. A fault that has overlapped it may have seen its new processes.
+func (v *verifier) partsActed() {
+	all, earlier := v.history, *v.history
+	earlier.pids = v.pidsAt[v.ID]
+	v.history = &earlier
+	for _, a := range v.PartActions() {
+		v.acted(a, v.installed[v.ID].Start)
+	}
+	v.history = all
+}
+
 // acted checks an action of a script, which began at start, like the single fault whose events it has.
 func (v *verifier) acted(a nemesis.ScriptAction, start time.Duration) {
 	if a.Install.Start < start || a.Heal.End < a.Install.Start || a.Heal.End > v.End {

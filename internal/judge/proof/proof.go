@@ -7,6 +7,7 @@ package proof
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -35,7 +36,8 @@ type Run struct {
 // Examine checks every fault that is recorded as installed or healed against its evidence. The events must be in
 // recorded order.
 func Examine(events []nemesis.Event, run Run) (discrepancies []Discrepancy) {
-	past := history{run: run, installed: map[int]nemesis.Event{}, pids: map[string][]int{}, left: departures(events, run)}
+	past := history{run: run, installed: map[int]nemesis.Event{}, pids: map[string][]int{},
+		pidsAt: map[int]map[string][]int{}, left: departures(events, run)}
 	for _, e := range events {
 		v := verifier{Event: e, history: &past}
 		switch {
@@ -58,8 +60,9 @@ func Examine(events []nemesis.Event, run Run) (discrepancies []Discrepancy) {
 // history is the state accumulated from earlier events.
 type history struct {
 	run       Run
-	installed map[int]nemesis.Event // by ID
-	pids      map[string][]int      // each node's PIDs, oldest first
+	installed map[int]nemesis.Event    // by ID
+	pids      map[string][]int         // each node's PIDs, oldest first
+	pidsAt    map[int]map[string][]int // the same as of each injection, by ID
 	left      map[string]time.Duration
 }
 
@@ -80,6 +83,7 @@ func departures(events []nemesis.Event, run Run) map[string]time.Duration {
 func (h *history) add(e nemesis.Event) {
 	if e.Phase == nemesis.Install {
 		h.installed[e.ID] = e
+		h.pidsAt[e.ID] = maps.Clone(h.pids)
 	}
 	for node, p := range e.Processes {
 		if p.PID > 0 && !slices.Contains(h.pids[node], p.PID) {
@@ -241,9 +245,7 @@ func (v *verifier) heal() {
 	if v.fault().RecordsActions() {
 		v.combined()
 	}
-	for _, a := range v.PartActions() {
-		v.acted(a, installed.Start)
-	}
+	v.partsActed()
 	if v.fault().Maintenance() != "" && v.Untested == "" && !nemesis.AnySucceeded(installed.Maintenance) {
 		v.needs(nemesis.OfMaintenance)
 	}

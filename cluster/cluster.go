@@ -70,6 +70,7 @@ type Options struct {
 	MaxReign      time.Duration // a leader's process exits after leading for this long; 0 means never
 	Leases        bool          // leaders serve lease reads
 	NodeArguments []string      // extra command-line arguments for every node
+	Choices       []string      // among Traits.Variations
 	Seed          uint64        // seeds the environment's random choices
 	Dir           string        // the run directory; a node's logs go to Dir/nodes/<id>/
 	KeyPrefix     string        // begins every key of the run; empty unless the nodes are attached

@@ -65,6 +65,8 @@ type Traits struct {
 	// OptionalLogs holds patterns, as for [path.Match], for the base names of log files that cannot report a broken
 	// invariant. They are searched too, but a missing part of one does not prevent a pass.
 	OptionalLogs []string
+	// Variations lists the settings that differ between clusters. Options.Choices has the values of a cluster.
+	Variations Variations
 }
 
 // An Attachment identifies existing nodes, which coup tests in place and leaves as it found them. They are endpoints,

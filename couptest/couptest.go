@@ -287,6 +287,9 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 		return none, err
 	}
 	o, faults := planned.Options, planned.Faults
+	if at.order != nil && !given.Duration && o.Adaptive && slices.Contains(o.Faults, nemesis.ConcurrentReconfig) {
+		o.Duration += defaultDuration // that required fault would leave no time for random scripts
+	}
 	for _, l := range planned.Skipped {
 		if errors.Is(l.Reason, plan.ErrNoTime) {
 			observer{}.Note(0, fmt.Sprintf("skipped: %s (%v)", l.Fault.Name, l.Reason))

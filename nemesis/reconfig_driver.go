@@ -76,7 +76,8 @@ type reconfiguration struct {
 	learnersKeepUp  bool   // a learner has been seen to catch up
 	laggingLearners string // see Outcome
 	unannounced     string // a member whose new address the cluster has not acknowledged yet
-	stuck           bool   // the cluster has missed a goal of an episode
+	consensus       bool   // a connected majority must make progress
+	stuck           bool   // the cluster has missed a goal
 }
 
 func newReconfiguration(s *Scene, name string) *reconfiguration {
@@ -89,6 +90,7 @@ func (r *reconfiguration) begin(ctx context.Context) (_ Installed, _ Outcome, ok
 	if err := r.ProveWithin(ctx, ProofTime+r.failover, r.checkInitial); err != nil {
 		return nil, Skipped(err), false
 	}
+	r.consensus = r.scene.owesProgress(ctx)
 	if err := r.chooseMovable(ctx); err != nil {
 		if r.Heal(ctx).Result == ResultHealed {
 			return nil, Skipped(err), false
@@ -112,7 +114,7 @@ func installReconfiguration(ctx context.Context, s *Scene) (Installed, Outcome) 
 	}
 	r.acknowledged = r.history.Stats().OK
 	var err error
-	for round := 0; round < maxFirstRounds && r.violation == nil && ctx.Err() == nil; round++ {
+	for round := 0; round < maxFirstRounds && r.violation == nil && !r.stuck && ctx.Err() == nil; round++ {
 		// The calm rounds come first, because they are quick and leave no request undecided, so that every response is
 		// checked exactly. They also change the members before a node has to recover them from its disk.
 		next := membershipRace{}
@@ -131,6 +133,9 @@ func installReconfiguration(ctx context.Context, s *Scene) (Installed, Outcome) 
 	if outcome = outcome.WithQuorum(quorum, ineffective); outcome.Result != ResultInstalled {
 		return r, outcome
 	}
+	if r.stuck { // the run has recorded the outage
+		return r, outcome
+	}
 	return r, outcome.Unless(cmp.Or(err, r.unproven()))
 }
 
@@ -146,6 +151,7 @@ func (r *reconfiguration) removeLeader(ctx context.Context) {
 	}
 	if err := r.send(ctx, 0, leader, change{membership.Remove, leader}); resultOf(err) != membership.Refused {
 		r.awaitLeader(ctx, leader)
+		r.roundError = r.holdIfStuck(ctx)
 	}
 }
 

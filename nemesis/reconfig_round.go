@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"coup/cluster"
 	"coup/history/membership"
 	"coup/nemesis/liveness"
 )
@@ -56,7 +58,23 @@ func (r *reconfiguration) round(ctx context.Context, s membershipRace) error {
 	if s.failure == leaderKilled || s == splitMajorities {
 		r.listAtRestarted(ctx, leader)
 	}
-	return err
+	return cmp.Or(r.holdIfStuck(ctx), err)
+}
+
+// holdIfStuck requires a write of the undisturbed members, because the next change, failure or healing could cure a
+// cluster that has stopped serving. The only error is errMissed.
+func (r *reconfiguration) holdIfStuck(ctx context.Context) error {
+	complete := len(Without(r.members(), IDs(r.Cluster)...)) == 0
+	if r.violation != nil || !complete || r.features.JoinsOnStart || !r.consensus || !r.scene.canTestLiveness() {
+		return nil
+	}
+	traits := cluster.TraitsOf(r.Cluster)
+	test := livenessTest{scene: r.scene, connected: r.config.Voters, situation: "all members were running and connected",
+		grace: controlTime + traits.Start + traits.Restart(len(r.config.Voters))}
+	if r.stuck = errors.Is(test.require(ctx, liveness.Write, r.scene.written(test.connected)), errMissed); r.stuck {
+		return errMissed
+	}
+	return nil
 }
 
 // changeVoters plays calm rounds until the voters differ from the original ones. Random changes sometimes cancel each

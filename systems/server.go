@@ -75,6 +75,8 @@ type Server struct {
 	Witnesses      []string // see [cluster.Traits]
 	QuorumLossExit string   // see [cluster.Traits]
 	OptionalLogs   []string // see [cluster.Traits]
+	// Variations lists the settings that differ between clusters. Arguments finds their values in Launch.Choices.
+	Variations cluster.Variations
 	// API is the name of the API that the client uses. It is the only value that --api accepts.
 	API string
 	// Grows is true if the type that embeds the Server implements cluster.Administered itself, so that nodes can join.
@@ -140,7 +142,7 @@ func (s *Server) Traits() cluster.Traits {
 	return cluster.Traits{Port: s.Port, Leader: s.Leads || s.Status != nil, Failover: s.Failover, PeerWait: s.PeerWait,
 		Start: s.Start, MaxClockOffset: s.MaxClockOffset, MaxValueSize: s.MaxValueSize,
 		SurvivesDiskStall: s.SurvivesDiskStall, ExpectedErrors: s.ExpectedErrors,
-		Witnesses: s.Witnesses, QuorumLossExit: s.QuorumLossExit, OptionalLogs: s.OptionalLogs}
+		Witnesses: s.Witnesses, QuorumLossExit: s.QuorumLossExit, OptionalLogs: s.OptionalLogs, Variations: s.Variations}
 }
 
 // Process implements cluster.Software.

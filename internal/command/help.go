@@ -25,7 +25,7 @@ var flagGroups = []flagGroup{
 	{"Faults", []string{"faults-file", "lose-unsynced", "upgrade-to", "warm-up", "overtime", "interval", "window",
 		"overlap", "recipe"}},
 	{"Clients", []string{"concurrency", "rate", "keys", "value-size", "op-timeout", "isolation", "consistency", "mix"}},
-	{"Nodes", []string{"binary", "node-flag", "containers", "disk-helper", "hosts"}},
+	{"Nodes", []string{"binary", "node-flag", "vary", "containers", "disk-helper", "hosts"}},
 	{"Pods in Kubernetes", podFlags},
 	{"A running system that coup reaches only as a client", []string{"endpoints", "readers", "accept-risk"}},
 	{otherFlags, nil},

@@ -185,6 +185,8 @@ func (f *runFlags) bindConfiguration(flags *pflag.FlagSet) {
 		"a killed node loses unsynced writes, as in a power loss: true, false, or the rules ext4, xfs or posix, in which a new file also needs an fsync of its directory")
 	flags.Lookup("lose-unsynced").NoOptDefVal = "true"
 	flags.StringArrayVar(&o.NodeFlags, "node-flag", nil, "extra argument for every node; may be repeated")
+	flags.StringArrayVar(&o.Vary, "vary", nil,
+		"NAME=VALUE fixes a setting that each cluster of a default run otherwise chooses; may be repeated")
 }
 
 func (f *runFlags) bindVerbose(flags *pflag.FlagSet) {

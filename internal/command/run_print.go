@@ -144,6 +144,9 @@ func printHeader(t *terminal.Terminal, cmd *cobra.Command, o runner.Options, why
 	} {
 		t.Wrapf("%s", line)
 	}
+	if choices := o.Choices(); len(choices) > 0 {
+		t.Wrapf("settings: %s", format.Readable(strings.Join(choices, ", ")))
+	}
 	if e := o.Endpoints; e != nil {
 		for i, url := range slices.Concat(e.Writers, e.Readers) {
 			t.Wrapf("n%d is %s", i+1, format.Readable(url))

@@ -66,6 +66,9 @@ func (f *runFlags) verify(cmd *cobra.Command) error {
 	if e.Name == testbed.Simulator && f.environment != testbed.Simulator {
 		f.requireSkipped(e)
 	}
+	if f.System.Traits().AdminAPI { // in the first cluster, every added node then needs a snapshot
+		f.Options.PreferSettings("snapshot-every=200", "snapshot-keep=10")
+	}
 	f.Options.EarlyFaults = e.Name != testbed.Simulator && !f.System.Traits().Preexisting()
 	return f.runIn(cmd, e)
 }

@@ -77,6 +77,7 @@ var settings = map[string]setting{
 	"consistency": {Configuration, consistency, "linearizable", 0},
 	"isolation":   {Configuration, word, "strictserializable", 0},
 	"node-flag":   {Configuration, repeated, "", NeedsProcess},
+	"vary":        {Configuration, repeated, "", NeedsProcess},
 	"reads":       {Configuration, word, "linearizable", NeedsProcess},
 	"delivery":    {Configuration, word, "exactlyonce", 0},
 	"ordering":    {Configuration, word, "fifo", 0},

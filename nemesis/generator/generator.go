@@ -62,9 +62,7 @@ func Episode(p Palette, rng *rand.Rand) script.Script {
 	e.spares = e.chance(50)
 	e.chooseVictim()
 	e.chooseKinds()
-	if e.chance(50) {
-		e.setLoad(0, "burst")
-	}
+	e.chooseLoad()
 	for i := range e.number(fewestFaults, mostFaults) {
 		e.addFault(i == 0)
 	}
@@ -116,6 +114,17 @@ func (e *episode) chooseVictim() {
 		role = script.Leader
 	}
 	e.add(0, script.Step{Form: script.Choose, Nodes: script.Selector{role}, Name: victim})
+}
+
+// chooseLoad lets clients work lightly in most episodes, so that the CPUs suffice for more of them. The faults that need
+// writes ask for a burst.
+func (e *episode) chooseLoad() {
+	switch roll := e.IntN(100); {
+	case roll < 30:
+		e.setLoad(0, "burst")
+	case roll < 85:
+		e.setLoad(0, "lull")
+	}
 }
 
 // chooseKinds omits a random part of the kinds, because one can hide what another does: a restart repairs what is wrong
@@ -276,8 +285,8 @@ func (e *episode) ending() (steps []script.Step) {
 		steps[0].Within = 3 * e.Failover
 		return steps
 	}
-	if e.has(script.SetLoad) {
-		steps = append(steps, script.Step{Form: script.SetLoad, Load: "steady"})
+	if e.lastLoad() != "lull" {
+		steps = append(steps, script.Step{Form: script.SetLoad, Load: "lull"})
 	}
 	add(script.RequireWrite)
 	out := script.Selector{script.Minority}
@@ -300,6 +309,14 @@ func (e *episode) ending() (steps []script.Step) {
 	}
 	add(script.RequireCatchUp)
 	return steps
+}
+
+// lastLoad returns the load that the body leaves, or "" if it sets none.
+func (e *episode) lastLoad() (load string) {
+	for _, entry := range e.entries {
+		load = cmp.Or(entry.Load, load)
+	}
+	return load
 }
 
 func (e *episode) chance(percent int) bool { return e.IntN(100) < percent }

@@ -29,7 +29,7 @@ var kinds = []kind{
 	{form: script.Hold, weight: 6, add: (*episode).hold},
 	{form: script.LoseResponses, weight: 2, add: (*episode).loseResponses},
 	{form: script.Maintain, weight: 10, add: (*episode).maintain},
-	{form: script.WriteLarge, weight: 3, ofClients: true, add: (*episode).writeLarge},
+	{form: script.WriteLarge, weight: 6, ofClients: true, add: (*episode).writeLarge},
 	{form: script.StopClients, weight: 2, ofClients: true, add: (*episode).idle},
 }
 

@@ -43,7 +43,7 @@ func New(name string) (System, error) {
 	return System{&systems.Server{
 		SystemName: "etcd@" + version, Source: systems.Source{Name: "etcd", Version: version, Package: "go.etcd.io/etcd/server/v3"},
 		Arguments: func(l cluster.Launch) []string { return slices.Concat(arguments(l), thresholds(version), gates) },
-		Leads:     true, Grows: true, PeerWait: wait, API: "http",
+		Leads:     true, Grows: true, PeerWait: wait, API: "http", Variations: variations,
 		Workloads: append(slices.Clone(unversioned), "mvcc"), Maintenance: maintenance,
 		Operations: []string{"delete", workload.LargeValues, "read-at", "read-at-and-write", "watch-stream",
 			workload.WatchProgress, workload.ManyWatches},
@@ -73,6 +73,9 @@ func arguments(l cluster.Launch) []string {
 		"--initial-advertise-peer-urls", peerURL(l.Address),
 		"--initial-cluster", strings.Join(peers, ","), "--initial-cluster-state", state,
 		"--strict-reconfig-check=false", // otherwise a membership change waits until all members have been connected for 5 s
-		"--snapshot-count", "100",       // so that even a short run takes snapshots
+		"--snapshot-count", variations.Value("snapshot-count", l.Choices),
 	}
 }
+
+// variations has a default with which even a short run takes snapshots, and a value with which it takes none.
+var variations = cluster.Variations{"snapshot-count": {"100", "20", "100000"}}

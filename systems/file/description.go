@@ -53,6 +53,7 @@ type description struct {
 	Separator   string             `toml:"separator"`   // the separator in {peers}
 	Environment map[string]string  `toml:"environment"` // environment variables, with placeholders
 	Files       map[string]string  `toml:"files"`       // file contents by name, with placeholders; written to {files}
+	Vary        map[string][]any   `toml:"vary"`        // by NAME, the values of {vary.NAME}; see cluster.Variations
 	Service     map[string]service `toml:"service"`     // auxiliary services by name
 	Fault       map[string]fault   `toml:"fault"`       // custom faults by name
 	Membership  *membership        `toml:"membership"`  // how a node joins; nil if the members are fixed

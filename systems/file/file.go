@@ -95,7 +95,7 @@ func (s *System) Traits() cluster.Traits {
 	t := cluster.Traits{Leader: s.leads, Scans: s.scans, Failover: s.failover, Containers: s.containers(), Port: s.Port,
 		Ports: s.Ports, Start: s.ready, MaxValueSize: s.MaxValueSize, MaxClockOffset: s.clockOffset,
 		SurvivesDiskStall: s.SurvivesDiskStall, FileSystem: s.FileSystem, ExpectedErrors: s.ExpectedErrors,
-		Witnesses: s.Witnesses, QuorumLossExit: s.QuorumLossExit, OptionalLogs: s.OptionalLogs,
+		Witnesses: s.Witnesses, QuorumLossExit: s.QuorumLossExit, OptionalLogs: s.OptionalLogs, Variations: s.variations(),
 		Services: slices.Sorted(maps.Keys(s.Service)), Nodes: s.nodes, Formation: s.Formation != nil && !s.attached()}
 	if s.attached() {
 		t.Containers, t.Attached = !s.to.OnMachines() && s.to.Endpoints == nil, &s.to

@@ -23,7 +23,7 @@ func checkPlaceholders(text string, known []string) error {
 }
 
 // placeholder matches the syntax of a placeholder. Any other braces are literal.
-var placeholder = regexp.MustCompile(`\{([a-z]+|peers\.[a-z]+)\}`)
+var placeholder = regexp.MustCompile(`\{([a-z]+|peers\.[a-z]+|vary\.[a-z0-9_-]+)\}`)
 
 var placeholders = []string{"id", "number", "address", "port", "data", "files", "peers", "lbrace", "rbrace"}
 
@@ -39,6 +39,9 @@ func (s *System) placeholders() []string {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Peers)) {
 		known = append(known, "peers."+name)
+	}
+	for _, name := range s.variations().Names() {
+		known = append(known, "vary."+name)
 	}
 	return known
 }
@@ -100,6 +103,10 @@ func (s *System) expander(l cluster.Launch) func(text string) string {
 	}
 	for _, resolve := range l.Services {
 		words = append(words, "{"+resolve.ID+"}", resolve.Address)
+	}
+	variations := s.variations()
+	for name := range variations {
+		words = append(words, varyPlaceholder(name), variations.Value(name, l.Choices))
 	}
 	if s.Formation != nil {
 		words = append(words, "{seed}", seedOf(l).Address)

@@ -104,7 +104,7 @@ func (s *System) validate() error {
 	for _, m := range s.Maintenance {
 		texts = append(texts, m.Command...)
 	}
-	err := cmp.Or(s.checkExpansion(texts), s.checkPrograms(), s.checkVersions())
+	err := cmp.Or(s.checkExpansion(texts), s.validateVary(texts), s.checkPrograms(), s.checkVersions())
 	if err != nil {
 		return err
 	}

@@ -52,7 +52,7 @@ func New(name string) (System, error) {
 				"replace %[1]s => %[1]s %[2]s\n", "github.com/hashicorp/raft", version, store),
 		},
 		Arguments: arguments, Leads: true, Grows: true, API: "http", Workloads: []string{workload.Default, "set", "log"},
-		Operations: []string{"delete", workload.LargeValues}, Maintenance: maintenance,
+		Operations: []string{"delete", workload.LargeValues}, Maintenance: maintenance, Variations: variations,
 	}}, err
 }
 
@@ -74,10 +74,14 @@ func arguments(l cluster.Launch) []string {
 			peers = append(peers, p.ID+"="+peerAddress(p.Address))
 		}
 	}
-	return []string{"-id", l.ID, "-address", peerAddress(l.Address),
+	common := []string{"-id", l.ID, "-address", peerAddress(l.Address),
 		"-listen", fmt.Sprintf("%s:%d", l.ListenHost(), cluster.ClientPort),
 		"-data", l.Data, "-peers", strings.Join(peers, ",")}
+	return append(common, variations.Flags(l.Choices)...)
 }
+
+// variations has flags of node.go, each with its default first.
+var variations = cluster.Variations{"snapshot-threshold": {"500", "100", "10000"}, "max-append-entries": {"64", "4"}}
 
 // A connection talks to the nodes over HTTP.
 type connection struct {

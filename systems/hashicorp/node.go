@@ -442,6 +442,8 @@ func main() {
 	peers := flag.String("peers", "",
 		"initial members as ID=HOST:PORT, separated by commas; empty for a node that joins later")
 	stale := flag.Bool("stale-reads", false, "read without VerifyLeader and Barrier: a common mistake that allows stale reads")
+	threshold := flag.Uint64("snapshot-threshold", 500, "entries after which it takes a snapshot")
+	batch := flag.Int("max-append-entries", 64, "most entries in one append")
 	flag.Parse()
 	must := func(err error) {
 		if err != nil {
@@ -451,7 +453,8 @@ func main() {
 	config := raft.DefaultConfig()
 	config.LocalID = raft.ServerID(*id)
 	config.ShutdownOnRemove = false // a removed node may be added again
-	config.SnapshotThreshold, config.SnapshotInterval, config.TrailingLogs = 500, 2*time.Second, 100
+	config.SnapshotThreshold, config.SnapshotInterval, config.TrailingLogs = *threshold, 2*time.Second, 100
+	config.MaxAppendEntries = *batch
 	store, err := boltdb.NewBoltStore(filepath.Join(*data, "raft.db"))
 	must(err)
 	snapshots, err := raft.NewFileSnapshotStore(*data, 2, os.Stderr)

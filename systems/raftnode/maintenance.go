@@ -8,6 +8,7 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/raftnode/api"
 	"coup/raftnode/client"
 	"coup/systems"
 )
@@ -31,6 +32,9 @@ func compactLog(ctx context.Context, at cluster.Node, nodes []cluster.Node) erro
 		return failedIfDefinite(err)
 	}
 	_, err = c.Truncate(ctx, at.ID)
+	if refused, is := errors.AsType[*client.Error](err); is && refused.Type == api.NothingToTruncate {
+		return nil // a node that keeps few entries has discarded them with the snapshot
+	}
 	return err
 }
 

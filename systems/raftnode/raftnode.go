@@ -46,7 +46,15 @@ func (System) Name() string { return Name }
 
 // Traits implements cluster.Software.
 func (System) Traits() cluster.Traits {
-	return cluster.Traits{Leader: true, Failpoints: true, AdminAPI: true}
+	return cluster.Traits{Leader: true, Failpoints: true, AdminAPI: true, Variations: variations}
+}
+
+// variations brings the limits of a node within the reach of a short run. Each name is a flag, whose default is first.
+var variations = cluster.Variations{
+	"snapshot-every":       {"10000", "1000", "200"},
+	"snapshot-keep":        {"1000", "100", "10"},
+	"max-append-bytes":     {"262144", "4096"},
+	"snapshot-chunk-bytes": {"262144", "4096"},
 }
 
 // Faults implements systems.FaultProvider.
@@ -122,7 +130,7 @@ const leaseDrift = 10
 // nodeArguments returns the node arguments that a run's options imply. The user's own arguments come last, so they take
 // precedence.
 func nodeArguments(o cluster.Options) []string {
-	var arguments []string
+	arguments := variations.Flags(o.Choices)
 	if o.MaxReign > 0 {
 		ticks := max(1, int(o.MaxReign/server.DefaultTick))
 		arguments = append(arguments, "--max-leader-ticks", strconv.Itoa(ticks), "--at-max-leader-ticks", "exit")

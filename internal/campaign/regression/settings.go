@@ -44,6 +44,10 @@ func bind(o *runner.Options) *flag.FlagSet {
 		o.NodeFlags = append(slices.Clip(o.NodeFlags), value)
 		return nil
 	})
+	flags.Func("vary", "", func(choice string) error {
+		o.Vary = append(slices.Clip(o.Vary), choice)
+		return nil
+	})
 	return flags
 }
 
@@ -65,6 +69,7 @@ func setUnsynced(o *runner.Options, value string) error {
 // SettingsOf returns the settings with which a script is played as in a run with the given options.
 func SettingsOf(o runner.Options, s script.Script) spec.Spec {
 	allowed := bind(new(runner.Options))
+	o.Vary = o.Choices()
 	settings := o.Description(nil).For()
 	for _, name := range settings.Names() {
 		if allowed.Lookup(name) == nil || name == "duration" || name == "rate" && o.Bursts {

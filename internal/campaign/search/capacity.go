@@ -27,11 +27,14 @@ const (
 	maxAdditional = 15
 	// maxProjects replaces it for a Compose project, whose networks come from the daemon's pool of about thirty.
 	maxProjects = 3
-	// An additional cluster has lighterNodes nodes, and lighterRate of the rate except in a burst, unless the user or
-	// the system has chosen those. Most of an episode is spent waiting for timeouts, so more clusters gain more than
-	// more operations do.
-	lighterNodes = 3
-	lighterRate  = 0.5
+	// An additional cluster has smallerNodes nodes, unless the user or the system has chosen their number.
+	smallerNodes = 3
+	// openers is how many additional clusters share the opening with the first, which then takes about 20 s. All others
+	// are light clusters.
+	openers = 2
+	// openerRate and lightRate are their parts of the rate except in a burst, unless the user has chosen it. Most of an
+	// episode is spent waiting for timeouts, so more clusters gain more than more operations do.
+	openerRate, lightRate = 0.5, 0.15
 	// harnessNodes is what coup and its clients cost, in nodes.
 	harnessNodes = 2
 	// idleCost is the share of a cluster's CPU time that does not depend on the rate, as for heartbeats.
@@ -74,6 +77,7 @@ type Measurement struct {
 	StartCPU time.Duration // the CPU time that it took to start
 	Memory   uint64        // bytes
 	Started  time.Duration // how long the environment took to start its nodes
+	Formed   time.Duration // how long it took from then until the workload began
 	Alone    string        // why no other cluster may run beside it, as a clause; empty if one may
 }
 

@@ -46,6 +46,7 @@ type growth struct {
 	until   time.Time // when their workload ends; zero unless more of them may start
 	changed time.Time // when their number last did
 	resumes time.Time // before which none may start
+	lights  int       // how many light clusters have been started
 }
 
 // measured starts the first additional clusters. It ignores the successors of the first cluster.
@@ -55,8 +56,7 @@ func (g *searching) measured(m Measurement) {
 	}
 	g.growth.first = m
 	o, room := g.Setup.Options, g.room(measuredTime)
-	planned, _ := g.sizes()
-	first := m.estimate(planned, planned)
+	first := m.estimate(g.plannedSize(), g.plannedSize())
 	room.Idle += max(0, m.CPUs-first.CPUs) // the first cluster needs less from now on
 	if m.Alone == "" {
 		begun := g.Now()
@@ -109,74 +109,112 @@ func (g *searching) adjust() {
 	}
 }
 
-// sizes returns the size of a planned cluster, and that of an additional one.
-func (g *searching) sizes() (planned, additional size) {
-	o := g.Setup.Options
-	planned = size{o.Nodes, o.Rate}
-	if additional = planned; g.Smaller {
-		additional.nodes = min(lighterNodes, o.Nodes)
+// plannedSize returns the size of a planned cluster.
+func (g *searching) plannedSize() size { return size{g.Setup.Options.Nodes, g.Setup.Options.Rate} }
+
+// additionalSize returns the size of an opener or of a light cluster.
+func (g *searching) additionalSize(light bool) size {
+	s := g.plannedSize()
+	if g.Smaller {
+		s.nodes = min(smallerNodes, s.nodes)
 	}
-	if o.Bursts {
-		additional.rate *= lighterRate
+	switch {
+	case !g.Setup.Options.Bursts:
+	case light:
+		s.rate *= lightRate
+	default:
+		s.rate *= openerRate
 	}
-	return planned, additional
+	return s
 }
 
-// usages returns what a further additional cluster would take from the machine, and what the running clusters do. It
-// prefers measurements under faults to the estimate from the first warm-up.
-func (g *searching) usages() (each Usage, running []Usage) {
-	planned, additional := g.sizes()
+// expectedUsage returns what a further opener or light cluster would take from the machine. It prefers measurements
+// under faults to the estimate from the first warm-up.
+func (g *searching) expectedUsage(light bool) Usage {
 	var sum Usage
 	var measured int
 	for _, a := range g.attempts {
-		if a.Role == clusters.Additional && a.usage != (Usage{}) {
+		if a.Role == clusters.Additional && a.light > 0 == light && a.usage != (Usage{}) {
 			sum.CPUs += a.usage.CPUs
 			sum.Memory += a.usage.Memory
 			measured++
 		}
 	}
-	if each = g.growth.first.estimate(planned, additional); measured > 0 {
-		each = Usage{sum.CPUs / float64(measured), sum.Memory / uint64(measured)}
+	if measured == 0 {
+		return g.growth.first.estimate(g.plannedSize(), g.additionalSize(light))
 	}
+	return Usage{sum.CPUs / float64(measured), sum.Memory / uint64(measured)}
+}
+
+// usages returns what the running clusters take from the machine.
+func (g *searching) usages() (running []Usage) {
 	for _, a := range g.attempts {
 		switch {
 		case a.ended:
 		case a.Role == clusters.Additional:
-			running = append(running, cmp.Or(a.usage, each))
+			running = append(running, cmp.Or(a.usage, g.expectedUsage(a.light > 0)))
 		default:
-			running = append(running, cmp.Or(a.usage, g.growth.first.estimate(planned, planned)))
+			running = append(running, cmp.Or(a.usage, g.growth.first.estimate(g.plannedSize(), g.plannedSize())))
 		}
 	}
-	return each, running
+	return running
 }
 
 // grow starts as many clusters as there is room for.
 func (g *searching) grow(room Room) {
 	// The verdict must not wait for a cluster, which takes about as long to remove as to start.
 	started, left := g.growth.first.Started, g.growth.until.Sub(g.Now())
-	overhead := 2 * started
+	overhead := 2*started + g.growth.first.Formed
 	if left < max(shortest(g.Setup), 2*overhead) || g.ctx.Err() != nil {
 		return
 	}
-	planned, additional := g.sizes()
-	each, running := g.usages()
 	// Containers keep the CPUs busy for seconds while they start, at the daemon's priority.
 	atOnce := max(1, int(startingTime/max(started, time.Millisecond)))
 	most := maxAdditional
 	if g.Setup.System.Traits().Attached != nil {
 		most = maxProjects
 	}
-	n := min(room.carries(each, running...), atOnce, 1+most-len(running), maxClusters/2-len(g.attempts))
 	length := min(left-overhead, max(g.Setup.Options.EssentialsFrom, longestAdditional))
-	for range n {
-		g.start(&attempt{Facts: clusters.Facts{Role: clusters.Additional, Smaller: additional.nodes < planned.nodes},
-			worker: g.newWorker(0), setup: g.additional(additional, length)})
+	idle, added := room.Idle, 0
+	for range min(atOnce, 1+most-len(g.usages()), maxClusters/2-len(g.attempts)) {
+		light, fits := g.nextKind(room)
+		if !fits {
+			break
+		}
+		room.Idle -= max(leastCPUs, g.expectedUsage(light).CPUs)
+		g.startAdditional(light, length)
+		added++
 	}
-	if n > 0 {
+	if added > 0 {
 		g.growth.changed = g.Now()
-		g.note(fmt.Sprintf("%.1f CPUs are idle: adding %s of %s, at %.2f CPUs each", room.Idle, format.Of(n, "cluster"),
-			format.Of(additional.nodes, "node"), each.CPUs))
+		g.note(fmt.Sprintf("%.1f CPUs are idle: adding %s of %s, at %.2f CPUs each", idle, format.Of(added, "cluster"),
+			format.Of(g.additionalSize(false).nodes, "node"), (idle-room.Idle)/float64(added)))
 	}
+}
+
+// nextKind reports whether the next cluster is a light one, and whether there is room for it. Light clusters play random
+// scripts, so a run without those has only openers.
+func (g *searching) nextKind(room Room) (light, fits bool) {
+	hasRoom := func(light bool) bool { return room.carries(g.expectedUsage(light), g.usages()...) > 0 }
+	if !slices.ContainsFunc(g.Setup.Faults, nemesis.Fault.Combines) {
+		return false, hasRoom(false)
+	}
+	opening := slices.DeleteFunc(g.working(), func(a *attempt) bool { return a.light > 0 })
+	if len(opening) < openers && hasRoom(false) {
+		return false, true
+	}
+	return true, hasRoom(true)
+}
+
+func (g *searching) startAdditional(light bool, length time.Duration) {
+	of := g.additionalSize(light)
+	a := &attempt{Facts: clusters.Facts{Role: clusters.Additional, Smaller: of.nodes < g.plannedSize().nodes},
+		worker: g.newWorker(0), setup: g.additional(of, length)}
+	if light {
+		g.growth.lights++
+		a.light = g.growth.lights
+	}
+	g.start(a)
 }
 
 // additional returns the run of the next additional cluster.
@@ -193,7 +231,7 @@ func (g *searching) additional(of size, length time.Duration) runner.Setup {
 	o.Nodes, o.Rate, o.Required, o.EssentialsFrom = of.nodes, of.rate, nil, 0
 	o.Duration = max(length, o.WarmUp+time.Second).Round(time.Second)
 	// Consecutive seeds would make two runs share most of their clusters.
-	o.Seed = random.Stream(o.Seed, fmt.Sprint("cluster ", len(g.attempts)+1)).Uint64N(maxSeed)
+	s.Reseed(random.Stream(o.Seed, fmt.Sprint("cluster ", len(g.attempts)+1)).Uint64N(maxSeed))
 	s.Faults = slices.DeleteFunc(slices.Clone(s.Faults), func(f nemesis.Fault) bool { return f.Minimum > o.Nodes })
 	o.Faults = plan.Spell(s.Faults)
 	return s

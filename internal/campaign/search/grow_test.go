@@ -18,10 +18,12 @@ import (
 	"coup/checker"
 	"coup/checker/record"
 	"coup/checker/stats"
+	"coup/cluster"
 	"coup/internal/judge/clusters"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/systems"
 )
 
 var smallStore = Measurement{CPUs: 0.7, StartCPU: 600 * time.Millisecond, Memory: 100 << 20}
@@ -72,6 +74,7 @@ var roomForTwo = Room{CPUs: 1.3, Idle: 0.75}
 // A fakeTeam runs clusters that take their duration in virtual time.
 type fakeTeam struct {
 	keepGoing bool
+	scripts   bool          // the run has random scripts, and a setting that varies
 	starves   time.Duration // from when the nodes of additional clusters get no CPU; 0 for never
 	alone     string
 	started   time.Duration                  // see Measurement
@@ -86,7 +89,8 @@ type fakeTeam struct {
 	mu       sync.Mutex
 	setups   map[int]runner.Setup
 	ranFor   map[int]time.Duration
-	reclaims bool // the first cluster could claim the move of the second at its end
+	lights   []int // of all members
+	reclaims bool  // the first cluster could claim the move of the second at its end
 }
 
 func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner.Conclusion, error) {
@@ -143,6 +147,7 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.setups[m.Number], f.ranFor[m.Number] = s, time.Since(begun)
+	f.lights = append(f.lights, m.Light)
 	f.reclaims = f.reclaims || m.Leads && m.claim("split")
 	return runner.Conclusion{Report: r, Dir: run.Dir()}, errors.Join(err, run.Close(),
 		rundir.WriteJSON(filepath.Join(run.Dir(), "verdict.json"), rundir.Verdict{Schema: 1, Report: r}))
@@ -154,6 +159,12 @@ func (f *fakeTeam) do(t *testing.T) (r Result) {
 	s.Options.Bursts = true
 	ring, _ := nemesis.Find("majorities-ring")
 	s.Faults = append(s.Faults, ring)
+	if f.scripts {
+		scripts, _ := nemesis.Find(nemesis.CombinationFault)
+		s.Faults = append(s.Faults, scripts)
+		s.System = &systems.Server{Variations: cluster.Variations{"every": strings.Split("0123456789", "")}}
+		s.Options.ChooseSettings(s.System)
+	}
 	f.setups, f.ranFor = map[int]runner.Setup{}, map[int]time.Duration{}
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
@@ -193,6 +204,21 @@ func TestTheFirstClusterOfATeamIsTheRunAsPlanned(t *testing.T) {
 	require.False(t, f.reclaims)
 
 	require.Len(t, (&fakeTeam{alone: "it writes elsewhere"}).do(t).Clusters, 1)
+}
+
+func TestClustersBeyondTheOpenersAreLightAndHaveTheirOwnSettings(t *testing.T) {
+	f := &fakeTeam{scripts: true, room: func(time.Duration) Room { return Room{CPUs: 2, Idle: 1.4} }}
+	require.Equal(t, record.Pass, f.do(t).Report.Verdict)
+	require.ElementsMatch(t, []int{0, 0, 0, 1, 2, 3}, f.lights)
+	var rates []float64
+	settings := map[string]bool{}
+	for number := range len(f.setups) {
+		o := f.setups[number+1].Options
+		rates = append(rates, o.Rate)
+		settings[o.Varied[0]] = true
+	}
+	require.Equal(t, []float64{200, 100, 100, 30, 30, 30}, rates)
+	require.Greater(t, len(settings), 1)
 }
 
 // Catches a failure that the first cluster's pass hides, a gap of the first that another's pass hides, a correct system

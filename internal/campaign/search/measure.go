@@ -102,7 +102,8 @@ func (m *meter) measure() Measurement {
 		m.formed = m.warming[0]
 	}
 	found := Measurement{CPUs: (to.cpu - from.cpu).Seconds() / to.at.Sub(from.at).Seconds(), Memory: to.memory,
-		StartCPU: m.formed.cpu - m.began.cpu, Started: m.started.Sub(m.began.at)}
+		StartCPU: m.formed.cpu - m.began.cpu, Started: m.started.Sub(m.began.at),
+		Formed: m.formed.at.Sub(m.started)}
 	if err := m.checkApart(); err != nil {
 		found.Alone = err.Error()
 	}

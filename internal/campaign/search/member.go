@@ -28,6 +28,7 @@ type Member struct {
 	Number int // from 1
 	Role   clusters.Role
 	Leads  bool // it is a planned cluster of a search that grows
+	Light  int  // as in schedule.Team
 	// InTurn means that it is one of successive clusters, which may inherit files outside {data} from each other. It
 	// reports those that it leaves.
 	InTurn bool
@@ -120,7 +121,8 @@ type proofObserver interface{ Proven(checker.Report) }
 // The caller must call leave after the run.
 func (m Member) join(s *runner.Setup, events sender) (leave func()) {
 	o, start := &memberObserver{sender: events, member: m, meter: meter{to: events, leads: m.Leads}}, s.Start
-	s.Observer, s.Team = o, schedule.Team{Claim: m.claim, Additional: m.Additional(), Dismissed: o.dismissed.Load}
+	s.Observer = o
+	s.Team = schedule.Team{Claim: m.claim, Additional: m.Additional(), Light: m.Light, Dismissed: o.dismissed.Load}
 	s.Aside = m.Role != clusters.Planned
 	var reporting sync.WaitGroup
 	running, cancel := context.WithCancel(context.Background())

@@ -66,7 +66,7 @@ func (g *searching) plan(w *worker) *attempt {
 	if o.Duration >= o.EssentialsFrom { // the length of the whole search counts
 		setup.Options.EssentialsFrom = min(o.EssentialsFrom, setup.Options.Duration)
 	}
-	setup.Options.Seed = seedThatFits(setup, g.nextSeed)
+	setup.Reseed(seedThatFits(setup, g.nextSeed))
 	if g.Workers > 1 && o.Adaptive {
 		share := schedule.Share{Worker: w.index, Workers: g.Workers, TestsAll: w.clusters > 0}
 		setup.Options.Share, setup.Options.Required = share, share.Of(setup.Options.Required)

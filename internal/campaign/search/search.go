@@ -114,6 +114,7 @@ type attempt struct {
 	avoiding string
 	broad    bool
 	focused  bool // it concentrates on maintenance
+	light    int  // as in schedule.Team
 
 	begun            time.Time
 	ended, dismissed bool
@@ -222,7 +223,7 @@ func (g *searching) start(a *attempt) {
 	g.attempts = append(g.attempts, a)
 	a.Number, a.Nodes, a.begun = len(g.attempts), a.setup.Options.Nodes, g.Now()
 	a.member = Member{Number: a.Number, Role: a.Role, Dir: g.dir, Leads: g.Grows && a.Role == clusters.Planned,
-		InTurn: g.Grows && g.KeepGoing && a.Role != clusters.Additional}
+		Light: a.light, InTurn: g.Grows && g.KeepGoing && a.Role != clusters.Additional}
 	if a.worker.clusters > 1 {
 		g.Starting(a.Number, a.avoiding)
 	}

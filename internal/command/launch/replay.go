@@ -61,6 +61,7 @@ func (r *Replay) Load(ctx context.Context) (e testbed.Environment, notes []strin
 			notes = append(notes, "ignored, because sim has no raftnode process: "+strings.Join(r.run.Options.NodeFlags, " "))
 			r.run.Options.NodeFlags = nil
 		}
+		r.run.Options.Vary, r.run.Options.Varied = nil, nil // the simulator chooses its own settings
 		return e, notes, r.possible(ctx, e)
 	}
 	if len(background) > 0 {

@@ -73,6 +73,9 @@ func Make(r Request) (Plan, error) {
 	} else if err := p.fitFaults(r); err != nil {
 		return p, err
 	}
+	if err := p.fitSettings(r); err != nil {
+		return p, err
+	}
 	p.Options.FindsRate = !r.Chosen.Rate && !r.System.Traits().AdminAPI // raftnode must keep up
 	p.Options.Faults = Spell(p.Faults)
 	return p, p.Options.Validate(p.Faults)
@@ -103,6 +106,20 @@ func (p *Plan) fitPowerLoss(r Request) error {
 		p.Options.LoseUnsynced = false
 		p.Options.PowerLossObstacle = impossible.Error()
 		p.Options.DataOutOfReach = errors.Is(impossible, cluster.ErrDataOutOfReach)
+	}
+	return nil
+}
+
+// fitSettings checks the user's choices among the system's variations. A default run on real nodes makes the other
+// choices at random.
+func (p *Plan) fitSettings(r Request) error {
+	for _, choice := range p.Options.Vary {
+		if err := r.System.Traits().Variations.Check(choice); err != nil {
+			return &systems.OptionError{Option: "vary", Problem: err.Error()}
+		}
+	}
+	if r.Selection.Adaptive() && !r.Chosen.Soak && !cluster.IsSequential(r.Cluster) {
+		p.Options.ChooseSettings(r.System)
 	}
 	return nil
 }

@@ -170,3 +170,31 @@ func TestAScriptNeedsTheOperationThatItNames(t *testing.T) {
 	_, err = Make(r)
 	require.NoError(t, err)
 }
+
+func TestOnlyADefaultRunChoosesSettings(t *testing.T) {
+	varied := func(faults string, seed uint64, change func(*Request)) ([]string, error) {
+		r := request(t, faults)
+		r.System.(*systems.Server).Variations = cluster.Variations{"batch": {"64", "1"}, "every": {"1000", "10"}}
+		r.Options.Seed = seed
+		change(&r)
+		p, err := Make(r)
+		return p.Options.Choices(), err
+	}
+	seen := map[string]bool{}
+	for seed := range uint64(20) {
+		choices, err := varied("default", seed, func(r *Request) { r.Options.Vary = []string{"batch=1"} })
+		require.NoError(t, err)
+		require.Len(t, choices, 2)
+		require.Equal(t, "batch=1", choices[1])
+		seen[choices[0]] = true
+	}
+	require.Equal(t, map[string]bool{"every=1000": true, "every=10": true}, seen)
+
+	for faults, soak := range map[string]bool{"kill-leader": false, "default": true} {
+		choices, err := varied(faults, 1, func(r *Request) { r.Chosen.Soak = soak })
+		require.NoError(t, err)
+		require.Empty(t, choices, faults)
+	}
+	_, err := varied("default", 1, func(r *Request) { r.Options.Vary = []string{"batch=2"} })
+	require.ErrorContains(t, err, "with one of")
+}

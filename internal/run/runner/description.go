@@ -21,7 +21,7 @@ func (o Options) Description(declared spec.Key) spec.Spec {
 	s = s.With("workload", o.Workload).With("mix", o.Mix).With("value-size", o.ValueSize)
 	s = s.With("api", o.API).With("sessions", o.Sessions).With("action-log", o.ActionLog)
 	s = s.With("consistency", o.Consistency).With("isolation", o.Isolation).With("reads", o.Reads)
-	return s.WithAll("node-flag", o.NodeFlags).WithoutDefaults(declared)
+	return s.WithAll("node-flag", o.NodeFlags).WithAll("vary", o.Vary).WithoutDefaults(declared)
 }
 
 // DeclaredBy returns the defaults that a system sets.

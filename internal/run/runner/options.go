@@ -117,6 +117,11 @@ type Options struct {
 	// Regression is nil unless the run plays the file of a regression test.
 	Regression *Regression `json:"regression,omitempty"`
 
+	// Vary holds the user's choices among the system's cluster.Variations, and Varied those made at random for the
+	// other settings. Any that is in neither has its default.
+	Vary   []string `json:"vary,omitempty"`
+	Varied []string `json:"varied,omitempty"`
+
 	KeyPrefix string   `json:"key_prefix,omitempty"` // prefix of all keys; empty means "k"
 	NodeFlags []string `json:"node_flags"`           // additional arguments for every node
 	Results   string   `json:"-"`                    // the results directory
@@ -196,7 +201,7 @@ func (o Options) Settings() systems.Settings {
 		Cluster: cluster.Options{
 			Nodes: o.Nodes, Binary: o.Binary, LoseUnsynced: o.LoseUnsynced, PosixNames: o.PosixNames,
 			FileSystem: o.FileSystem, ActionLog: o.ActionLog, Seed: o.Seed, MaxReign: o.MaxReign,
-			Leases: o.leaseReads() > 0, NodeArguments: arguments,
+			Leases: o.leaseReads() > 0, NodeArguments: arguments, Choices: o.Choices(),
 			KeyPrefix: o.KeyPrefix,
 		},
 		Isolation: o.Isolation, Results: o.Results, FailoverLoss: o.guarantee().FailoverLoss.Allowed,

@@ -27,6 +27,9 @@ func (s Setup) scope() record.Scope {
 	if s.Team.Additional {
 		scope.Note(NoteAdditional)
 	}
+	if choices := s.Options.Choices(); len(choices) > 0 {
+		record.AddNotes(&scope, record.NoteDetail, "The nodes had the settings "+strings.Join(choices, ", ")+".")
+	}
 	record.Warn(&scope, slices.Concat(s.FlagWarnings, s.Warnings())...)
 	s.adviseOnMembership(&scope)
 	return scope

@@ -85,6 +85,9 @@ func newAdaptive(spec Spec, run Run) *adaptive {
 	} else {
 		a.backlog = newBacklog(spec, a.rotation)
 	}
+	if run.Team.Light > 0 {
+		a.rotation.keepRandomEpisodes(run.Team.Light)
+	}
 	if spec.Shuffle {
 		a.rotation.shuffle()
 	}
@@ -363,7 +366,6 @@ func (a *adaptive) Polled(s Status) {
 
 // Over implements Schedule. The workload outlasts its duration for an active fault, and for the required ones.
 func (a *adaptive) Over(now time.Duration, expired bool) bool {
-	expired = expired && (a.extension == 0 || now >= a.end()) ||
-		a.run.Team.dismissed() && len(a.moves) == 0 && a.lane.exhausted()
+	expired = expired || a.run.Team.dismissed() && len(a.moves) == 0 && a.lane.exhausted()
 	return expired && a.lane.Idle() && (!a.owes() || now >= a.end()+a.spec.Overtime)
 }

@@ -20,16 +20,15 @@ type backlog struct {
 	reserved  time.Duration  // until when it precedes scripts; see reserveBacklogTime
 }
 
-// backlogTime is the least time for faults that the system has never had. The essentials and scripts of a slow system
+// backlogTime is how long faults that the system has never had come before random scripts. The scripts of a slow system
 // would otherwise fill every short run.
 const backlogTime = 20 * time.Second
 
-// reserveBacklogTime gives that time to the backlog once the essentials are tested, if necessary from the overtime.
+// reserveBacklogTime gives that time to the backlog once the essentials are tested.
 func (a *adaptive) reserveBacklogTime(now time.Duration) {
 	b := &a.backlog
 	if b.reserved == 0 && b.hasUntried() && len(a.spec.Turns) > 0 && a.spec.RequiresEssentials() && !a.owes() {
 		b.reserved = now + backlogTime
-		a.extension = min(max(b.reserved-a.end(), 0), a.spec.Overtime)
 	}
 }
 

@@ -45,24 +45,13 @@ func TestTheWindowsOfASoakReachEveryFault(t *testing.T) {
 }
 
 // Catches short runs that all inject the same faults, because their essentials take the whole duration.
-func TestUntriedFaultsGetTimeAfterSlowEssentials(t *testing.T) {
+func TestUntriedFaultsFollowSlowEssentialsButDoNotProlongTheRun(t *testing.T) {
 	faults, err := nemesis.Parse("isolate-leader,split")
 	require.NoError(t, err)
-	const s = time.Second
-	for name, c := range map[string]struct {
-		splits                 int
-		healed, overtime, ends time.Duration
-	}{
-		"slow": {0, 55 * s, time.Minute, 75 * s}, "fast": {0, 10 * s, time.Minute, 60 * s},
-		"little overtime": {0, 55 * s, 5 * s, 65 * s}, "nothing untried": {1, 55 * s, time.Minute, 60 * s},
-	} {
-		a := newAdaptive(Spec{Seed: 1, Faults: faults, Nodes: 3, Adaptive: true, Duration: time.Minute,
-			EssentialsFrom: time.Minute, Overtime: c.overtime,
-			Turns: map[string]int{"isolate-leader": 2, "split": c.splits}}, Run{})
-		a.duties = nil
-		a.Healed(a.lane, nemesis.Event{}, nemesis.Event{End: c.healed})
-		require.False(t, a.Over(c.ends-s, c.ends > time.Minute), name)
-		require.True(t, a.Over(c.ends, true), name)
-		require.Equal(t, "split", a.nextEpisode(c.healed)[0].Fault, name)
-	}
+	a := newAdaptive(Spec{Seed: 1, Faults: faults, Nodes: 3, Adaptive: true, Duration: time.Minute,
+		EssentialsFrom: time.Minute, Overtime: time.Minute, Turns: map[string]int{"isolate-leader": 2}}, Run{})
+	a.duties = nil
+	a.Healed(a.lane, nemesis.Event{}, nemesis.Event{End: 55 * time.Second})
+	require.Equal(t, "split", a.nextEpisode(55 * time.Second)[0].Fault)
+	require.True(t, a.Over(time.Minute, true))
 }

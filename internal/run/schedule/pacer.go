@@ -38,8 +38,6 @@ type pacer struct {
 	lastOK   time.Duration   // when an operation last succeeded
 	ok, all  int             // successful and completed operations
 	servers  map[string]bool // the nodes that served clients concurrently before the first fault
-
-	extension time.Duration // the part of the overtime that counts as duration; see reserveBacklogTime
 }
 
 func newPacer(spec Spec, run Run) pacer {
@@ -53,7 +51,7 @@ func newPacer(spec Spec, run Run) pacer {
 }
 
 // end returns when the workload's duration is over.
-func (p *pacer) end() time.Duration { return p.start + p.spec.Duration + p.extension }
+func (p *pacer) end() time.Duration { return p.start + p.spec.Duration }
 
 // Lanes implements Schedule.
 func (p *pacer) Lanes() []*Lane { return []*Lane{p.lane} }

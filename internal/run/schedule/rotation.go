@@ -119,10 +119,14 @@ func (t *turn) play(d dice, first move) (moves []move, err error) {
 	return t.Episode(d, first), nil
 }
 
-// shuffle makes the strategies start in a random order, without an opening.
+// shuffle makes the strategies start in a random order, without an opening. A short run gets only to the first few, so
+// half of the runs begin with random scripts, which then get most of their time.
 func (r *rotation) shuffle() {
 	for _, t := range r.turns {
 		t.spent, t.opening = r.random.Float64()*shuffleRange, 0
+	}
+	if scripts, _ := r.find(nemesis.CombinationFault); scripts != nil && scripts.spent < shuffleRange/2 {
+		scripts.spent = 0
 	}
 }
 

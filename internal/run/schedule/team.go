@@ -11,6 +11,8 @@ type Team struct {
 	Claim func(move string) bool
 	// Additional means that another cluster tests the essentials.
 	Additional bool
+	// Light numbers the additional clusters that leave the opening to others, from 1. They play only random episodes.
+	Light int
 	// Dismissed, if not nil, reports whether the workload should end after the current episode.
 	Dismissed func() bool
 }

@@ -1,8 +1,8 @@
 package schedule
 
 import (
-	"cmp"
 	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -117,18 +117,23 @@ func TestScriptsLeaveMostOfTheTimeToTheOpening(t *testing.T) {
 	require.Equal(t, []int{52}, scripts)
 }
 
-func TestAClusterThatTheOpeningDoesNotNeedBeginsWithAScript(t *testing.T) {
+func TestALightClusterPlaysOnlyRandomEpisodes(t *testing.T) {
 	faults, err := nemesis.Parse(nemesis.Default)
 	require.NoError(t, err)
-	owners := map[string]int{}
-	for cluster := 1; cluster <= openers+1; cluster++ {
+	for light, first := range map[int]string{1: nemesis.CombinationFault, 2: nemesis.ChangeRoles} {
 		claim := func(move string) bool {
-			owners[move] = cmp.Or(owners[move], cluster)
-			return owners[move] == cluster
+			t.Errorf("it claims %q", move)
+			return true
 		}
-		a := newAdaptive(Spec{Faults: faults, Nodes: 3, Duration: time.Minute, Adaptive: true},
-			Run{Team: Team{Additional: true, Claim: claim}})
-		require.Equal(t, cluster > openers, a.nextEpisode(time.Second)[0].Fault == nemesis.CombinationFault, cluster)
+		a := newAdaptive(Spec{Faults: faults, Nodes: 3, Duration: time.Hour, Adaptive: true},
+			Run{Team: Team{Additional: true, Light: light, Claim: claim}})
+		var played []string
+		for now := time.Second; now < 5*time.Minute; now += 5 * time.Second {
+			played = append(played, a.nextEpisode(now)[0].Fault)
+		}
+		require.Equal(t, first, played[0])
+		slices.Sort(played)
+		require.Equal(t, []string{nemesis.ChangeRoles, nemesis.CombinationFault}, slices.Compact(played))
 	}
 }
 

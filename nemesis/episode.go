@@ -26,6 +26,7 @@ var enablers = map[script.Form][]string{
 	script.Pause:          {"pause-leader"},
 	script.CrashAt:        {"kill-node", CrashPointSearch},
 	script.StallAt:        {"stall-point"},
+	script.SlowSyncs:      {"slow-fsync"},
 	script.Remove:         {"late-after-reconfig"},
 	script.Transfer:       {ChangeRoles},
 	script.Hold:           {"late-after-restart"},

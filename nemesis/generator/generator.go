@@ -91,6 +91,7 @@ type episode struct {
 	names   int
 
 	removed string      // the name of the member that it removes; empty if there is none
+	slowed  string      // the name of the node whose disk it slows; empty if there is none
 	traps   bool        // it holds messages or loses responses
 	lasting script.Form // the step that ends the victim's absence after the first test; empty if there is none
 	readds  bool        // the removed member is added only after that test
@@ -180,6 +181,8 @@ func (e *episode) excludes(form script.Form) bool {
 	switch form {
 	case script.Hold, script.LoseResponses:
 		return e.traps || e.removed != "" || e.has(script.Transfer)
+	case script.SlowSyncs: // only a running node can be repaired
+		return e.lasting != ""
 	case script.Remove, script.Transfer:
 		return e.traps
 	}
@@ -284,6 +287,9 @@ func (e *episode) ending() (steps []script.Step) {
 		add(script.AwaitCatchUp, script.All)
 		steps[0].Within = 3 * e.Failover
 		return steps
+	}
+	if e.slowed != "" { // it may have been down at the first attempt
+		add(script.Repair, e.slowed)
 	}
 	if e.lastLoad() != "lull" {
 		steps = append(steps, script.Step{Form: script.SetLoad, Load: "lull"})

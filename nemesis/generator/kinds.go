@@ -25,6 +25,7 @@ var kinds = []kind{
 	{form: script.Transfer, weight: 6, repeats: true, add: (*episode).transfer},
 	{form: script.CrashAt, weight: 5, repeats: true, add: (*episode).crashPoint},
 	{form: script.StallAt, weight: 4, repeats: true, add: (*episode).stall},
+	{form: script.SlowSyncs, weight: 5, add: (*episode).slowDisk},
 	{form: script.Remove, weight: 14, add: (*episode).remove},
 	{form: script.Hold, weight: 6, add: (*episode).hold},
 	{form: script.LoseResponses, weight: 2, add: (*episode).loseResponses},
@@ -117,7 +118,8 @@ func (e *episode) between(from, to time.Duration) time.Duration {
 // bringBack ends an absence with a step. If the absence is total, it may instead last through the first test, since a
 // returning node cures many hangs.
 func (e *episode) bringBack(at time.Duration, form script.Form, node string, total bool) {
-	if total && node == victim && e.lasting == "" && e.removed == "" && e.Has(script.RequireCatchUp) && e.chance(12) {
+	unneeded := node == victim && e.lasting == "" && e.removed == "" && e.slowed == ""
+	if total && unneeded && e.Has(script.RequireCatchUp) && e.chance(12) {
 		e.lasting = form
 		return
 	}
@@ -191,6 +193,15 @@ func (e *episode) stall(at time.Duration, node string) {
 	}
 	e.add(at, step)
 	e.announce(e.between(at, at+length/2), node)
+}
+
+// slowDisk stretches everything that a node does with its files, and lets it fall behind without being absent.
+func (e *episode) slowDisk(at time.Duration, node string) {
+	e.slowed = node
+	e.add(at, script.Step{Form: script.SlowSyncs, Nodes: script.Selector{node}, Offset: e.failovers(0.02, 0.4)})
+	end := at + e.failovers(0.5, 3)
+	e.announce(e.between(at, end), node)
+	e.on(end, script.Repair, node)
 }
 
 // depose cuts the leader off until it has a successor.

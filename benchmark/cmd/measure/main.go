@@ -29,7 +29,6 @@ func main() {
 	flag.StringVar(&current.program, "coup", "../bin/coup", "the coup `program` to measure")
 	flag.StringVar(&current.system, "system", "system.toml", "its system `file`")
 	flag.StringVar(&baseline.program, "baseline", "", "an older coup `program` to measure beside it")
-	flag.StringVar(&baseline.system, "baseline-system", "baseline.toml", "the system `file` for the older program")
 	flag.DurationVar(&baseline.duration, "baseline-duration", 0, "length of its runs (default: -duration)")
 	flag.BoolVar(&current.simulated, "simulate", false, "-coup is this module's test program, which uses Simulate")
 	var o options
@@ -77,6 +76,7 @@ func main() {
 		log.Fatal(err)
 	}
 	current.name, baseline.name = "current", "baseline"
+	baseline.system = current.system
 	contenders := []*contender{&current}
 	if baseline.program != "" {
 		contenders = append(contenders, &baseline)
@@ -92,7 +92,7 @@ func main() {
 		return
 	}
 	err = measure(ctx, contenders, bugs, *first, *seeds, o)
-	fmt.Print(table(contenders, bugs, o), triggerTable(contenders, o))
+	fmt.Print(table(contenders, bugs, o), episodeTable(contenders, o.duration), triggerTable(contenders, o))
 	if o.triage {
 		fmt.Print(triageTable(current.results))
 	}

@@ -52,6 +52,8 @@ type result struct {
 	took time.Duration
 	cpu  time.Duration // used by the program
 
+	injections, episodes int // of all clusters; an episode is a random script
+
 	triggers map[string]int // by bug; nil unless the canaries of the correct node have reported
 	triage   *triage        // nil unless the run failed and was replayed and minimized
 }
@@ -168,16 +170,22 @@ func (c *contender) search(ctx context.Context, bug node.Bug, number int, o opti
 	}
 }
 
-// read takes the verdict and its first reason from a run's directory.
+// read takes the verdict, its first reason and its counts from a run's directory.
 func (r *result) read(dir string) error {
 	var verdict struct {
 		Verdict string
 		Reasons []struct{ Text string }
+		Scope   struct {
+			Injections   int
+			Combinations struct{ Episodes int }
+		}
 	}
 	if err := readJSON(dir, "verdict.json", &verdict); err != nil {
 		return err
 	}
 	r.verdict = verdict.Verdict
+	r.injections = verdict.Scope.Injections
+	r.episodes = verdict.Scope.Combinations.Episodes
 	if len(verdict.Reasons) > 0 {
 		r.reason = verdict.Reasons[0].Text
 	}

@@ -4,7 +4,7 @@
   bench-images
 
 # The commit of coup that the benchmark compares against; empty for none.
-BASELINE ?= 68a2bfc4
+BASELINE ?= 04ec85d7
 # Takes hours. MEASURE="-bugs NAME -seeds 1" selects a subset.
 benchmark: build ## test the default run against each bug in benchmark/ and compare with BASELINE
 ifneq ($(BASELINE),)

@@ -195,14 +195,23 @@ func countLeaders(observations []record.Observation) (elected int) {
 	return elected + len(terms)
 }
 
-// countMembershipChanges counts the acknowledged requests, and one change for a fault that records only its result.
+// countMembershipChanges counts the acknowledged requests, and one change for a fault or an action that records only
+// its result.
 func countMembershipChanges(faults []record.Fault) (changes int) {
+	listed := func(f record.Fault) bool { return f.Attempt == record.Installed && f.Voters != nil }
 	for _, f := range faults {
-		if f.Membership != nil {
-			changes += countEffectiveRequests(f.Membership)
-		} else if f.Class == "membership" && f.Attempt == record.Installed && f.Voters != nil {
-			changes++
+		count := 0
+		for _, action := range f.Actions {
+			if listed(action) {
+				count++
+			}
 		}
+		if f.Membership != nil {
+			count = max(count, countEffectiveRequests(f.Membership))
+		} else if f.Class == "membership" && listed(f) {
+			count = max(count, 1)
+		}
+		changes += count
 	}
 	return changes
 }

@@ -132,3 +132,17 @@ func TestARequestWithoutEffectIsNoMembershipChange(t *testing.T) {
 	}
 	require.Equal(t, 2, countMembershipChanges([]record.Fault{{Membership: h}}))
 }
+
+func TestTheRemovalsOfAScriptAreCountedWithoutAHistory(t *testing.T) {
+	listed := record.Fault{Attempt: record.Installed, Voters: []string{"n1", "n2"}}
+	unproven := record.Fault{Attempt: record.Indeterminate, Voters: []string{"n1", "n2", "n3"}}
+	script := record.Fault{Actions: []record.Fault{listed, unproven, {Attempt: record.Installed}, listed}}
+	require.Equal(t, 2, countMembershipChanges([]record.Fault{script}))
+
+	script.Membership = &membership.History{Initial: membership.Config{Voters: unproven.Voters}}
+	for _, op := range []membership.Op{membership.Remove, membership.Add, membership.Remove} {
+		script.Membership.Requests = append(script.Membership.Requests,
+			membership.Request{Op: op, Member: "n3", Result: membership.OK})
+	}
+	require.Equal(t, 3, countMembershipChanges([]record.Fault{script}), "a removal counts once")
+}

@@ -32,12 +32,21 @@ type TrialStep struct {
 	Remedy string // the key or request to change; empty if the step succeeded
 }
 
+// A RemovalResult is what a trial has seen a removed node do.
+type RemovalResult struct {
+	Stops bool // it exited, or did not rejoin with its data
+	// FailedRejoin describes the failure if the node had neither exited nor closed, so that it may be a bug.
+	FailedRejoin string
+}
+
 // A RemovalLearner is software that may leave it to coup to find out whether a removed node stops for good.
 type RemovalLearner interface {
 	// RemovalUnknown reports whether that is neither declared nor learned.
 	RemovalUnknown() bool
-	// LearnRemoval records the result. If the node stops, Farewell returns cluster.AnyExit from then on.
-	LearnRemoval(stops bool)
+	// LearnRemoval records the first result. If the node stops, Farewell returns cluster.AnyExit from then on.
+	LearnRemoval(RemovalResult)
+	// LearnedRemoval returns that result, or the zero value.
+	LearnedRemoval() RemovalResult
 }
 
 // NeedsTrial reports whether one of the faults may change the members through an adapter that the user has described.
@@ -53,11 +62,16 @@ func CanTryMembership(c cluster.Cluster) error {
 	return f.Check(c)
 }
 
-// RemovalStops reports whether a trial has found that removed nodes stop for good.
-func RemovalStops(c cluster.Cluster) bool {
-	a := membershipAPI(c)
-	return a != nil && a.Farewell() == cluster.AnyExit
+// LearnedRemoval returns what a trial has found out about the cluster's software, or the zero value.
+func LearnedRemoval(c cluster.Cluster) RemovalResult {
+	if learner, learns := membershipAPI(c).(RemovalLearner); learns {
+		return learner.LearnedRemoval()
+	}
+	return RemovalResult{}
 }
+
+// RemovalStops reports whether a trial has found that removed nodes stop for good.
+func RemovalStops(c cluster.Cluster) bool { return LearnedRemoval(c).Stops }
 
 // RuledOut reports whether a trial has found that a fault is impossible.
 func RuledOut(f Fault, c cluster.Cluster) bool {
@@ -69,6 +83,8 @@ type trial struct {
 	*reconfiguration
 	report func(TrialStep)
 	spare  string
+	// learner is the software if, when the trial began, it was unknown what its removed nodes do. Otherwise it is nil.
+	learner RemovalLearner
 	// started means that the current process of the spare node has responded.
 	started bool
 	// discards means that the spare node has stopped working since its removal.
@@ -83,7 +99,10 @@ func TryMembership(ctx context.Context, c cluster.Cluster, view View, thorough b
 	scene := &Scene{Cluster: c, View: view, Rand: rand.New(rand.NewPCG(0, 0))}
 	t := &trial{reconfiguration: newReconfiguration(scene, "the trial"), report: report}
 	t.farewell = cluster.AnyExit
-	if !t.tryListing(ctx) || !thorough && t.learner() == nil {
+	if learner, learns := t.software.(RemovalLearner); learns && learner.RemovalUnknown() {
+		t.learner = learner
+	}
+	if !t.tryListing(ctx) || !thorough && t.learner == nil {
 		return nil
 	}
 	asLearner := thorough && t.features.Learners
@@ -96,14 +115,6 @@ func TryMembership(ctx context.Context, c cluster.Cluster, view View, thorough b
 	}
 	if healed := t.Heal(ctx); healed.Result != ResultHealed {
 		return errors.New(healed.Reason)
-	}
-	return nil
-}
-
-// learner returns the software if it is unknown what its removed nodes do, and otherwise nil.
-func (t *trial) learner() RemovalLearner {
-	if learner, learns := t.software.(RemovalLearner); learns && learner.RemovalUnknown() {
-		return learner
 	}
 	return nil
 }
@@ -292,27 +303,48 @@ func (t *trial) tryRemoval(ctx context.Context) bool {
 	if t.stopsWhenRemoved() {
 		return t.checkFarewell() && t.tryRejoining(ctx)
 	}
-	var stopped string
-	if _, exited := t.spareExit(); exited {
-		stopped = t.spare + " exited when it was removed"
-	} else if err := t.makeVoter(ctx); err != nil {
-		stopped = fmt.Sprintf("%s did not rejoin with its data (%s)", t.spare, cluster.SummarizeOutput(ErrorText(err)))
+	result, detail := t.observeRemoval(ctx)
+	if t.learner != nil && ctx.Err() == nil {
+		t.learner.LearnRemoval(result)
 	}
-	learner := t.learner()
-	learns := learner != nil && ctx.Err() == nil
-	if learns {
-		learner.LearnRemoval(stopped != "")
-	}
+	t.discards = result.Stops
 	switch {
-	case stopped == "":
-		t.report(TrialStep{Name: "rejoin", Detail: t.spare + " has rejoined with its data"})
-	case learns:
-		t.report(TrialStep{Name: "rejoin", Detail: stopped + ", so coup empties the disk of a removed node"})
+	case !result.Stops:
+		t.report(TrialStep{Name: "rejoin", Detail: detail})
+	case RemovalStops(t.Cluster):
+		t.report(TrialStep{Name: "rejoin", Detail: detail + ", so coup empties the disk of a removed node"})
 	default:
-		t.report(TrialStep{"rejoin", stopped, "if a removed node stops for good, set membership.removed_log to what it logs"})
+		t.report(TrialStep{"rejoin", detail, "if a removed node stops for good, set membership.removed_log to what it logs"})
+		return false
 	}
-	t.discards = stopped != ""
-	return stopped == "" || learns
+	return true
+}
+
+// observeRemoval tries to add the removed spare node again with its data, and describes the result. The removal explains
+// a failure only if the node had already exited or closed before that attempt.
+func (t *trial) observeRemoval(ctx context.Context) (result RemovalResult, detail string) {
+	silent := !t.spareResponds(ctx)
+	if _, exited := t.spareExit(); exited {
+		return RemovalResult{Stops: true}, t.spare + " exited when it was removed"
+	}
+	err := t.makeVoter(ctx)
+	if _, exited := t.spareExit(); exited {
+		err = errors.New("it exited")
+	}
+	if err == nil {
+		return RemovalResult{}, t.spare + " has rejoined with its data"
+	}
+	if silent && !t.spareResponds(ctx) {
+		return RemovalResult{Stops: true}, t.spare + " closed when it was removed"
+	}
+	detail = fmt.Sprintf("%s kept running after its removal, but did not rejoin with its data (%s)", t.spare,
+		cluster.SummarizeOutput(ErrorText(err)))
+	return RemovalResult{Stops: true, FailedRejoin: detail}, detail
+}
+
+func (t *trial) spareResponds(ctx context.Context) bool {
+	_, err := t.scene.Status(ctx, t.spare)
+	return err == nil
 }
 
 // checkFarewell reports whether the spare node, if it has exited, has logged what the system declares.

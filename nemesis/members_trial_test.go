@@ -1,11 +1,13 @@
 package nemesis_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -21,11 +23,12 @@ type learningStore struct {
 	*memberStore
 	system *learningSystem
 	closed func(node string) bool // such a node does not respond; may be nil
+	exited func(node string) bool // such a node has exited, even if it was restarted since; may be nil
 }
 
 type learningSystem struct {
 	*systems.Server
-	stops *bool
+	result atomic.Pointer[nemesis.RemovalResult]
 }
 
 func (s learningStore) Software() cluster.Software { return s.system }
@@ -37,11 +40,22 @@ func (s learningStore) Ask(ctx context.Context, node string) (nemesis.Standing, 
 	return s.memberStore.Ask(ctx, node)
 }
 
-func (s *learningSystem) RemovalUnknown() bool    { return s.stops == nil }
-func (s *learningSystem) LearnRemoval(stops bool) { s.stops = &stops }
+func (s learningStore) ExpectedDeath(node string) *cluster.Death {
+	if s.exited == nil || !s.exited(node) {
+		return nil
+	}
+	return &cluster.Death{Node: node}
+}
+
+func (s *learningSystem) RemovalUnknown() bool                 { return s.result.Load() == nil }
+func (s *learningSystem) LearnRemoval(r nemesis.RemovalResult) { s.result.CompareAndSwap(nil, &r) }
+
+func (s *learningSystem) LearnedRemoval() nemesis.RemovalResult {
+	return *cmp.Or(s.result.Load(), new(nemesis.RemovalResult))
+}
 
 func (s *learningSystem) Farewell() string {
-	if s.stops != nil && *s.stops {
+	if s.LearnedRemoval().Stops {
 		return cluster.AnyExit
 	}
 	return ""
@@ -95,28 +109,81 @@ func TestATrialNamesWhatToChange(t *testing.T) {
 
 func TestATrialLearnsWhatARemovedNodeDoes(t *testing.T) {
 	readd, _ := nemesis.Find("readd")
-	for _, behavior := range []string{"rejoins", "exits", "closes"} {
+	for _, test := range []struct {
+		removed, added string // what the node does when it is removed, and when it is added again
+		stops          bool
+		failure        string
+	}{
+		{"runs", "rejoins", false, ""},
+		{"closes", "rejoins", false, ""},
+		{"exits", "", true, ""},
+		{"closes", "closes", true, ""},
+		{"runs", "is ignored", true, "did not rejoin with its data"},
+		{"runs", "closes", true, "did not rejoin with its data"},
+		{"runs", "exits", true, "(it exited)"},
+		{"closes", "is ignored", true, "did not rejoin with its data"},
+	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newMemberStore(t, 3, "linearizable", "", 1)
-			c := learningStore{memberStore: s, system: &learningSystem{Server: s.server}}
-			var removed sync.Map
-			remove := s.server.Membership.Remove
+			s := newMemberStore(t, 3, "stale", "", 1)
+			s.listingLag = 0
+			var behaviors sync.Map // by node, once it has been removed
+			behave := func(ctx context.Context, node, behavior string) {
+				if previous, _ := behaviors.Swap(node, behavior); behavior == "exits" && previous != behavior {
+					require.NoError(t, s.Kill(ctx, node))
+				}
+			}
+			does := func(behavior string) func(string) bool {
+				return func(node string) bool { latest, _ := behaviors.Load(node); return latest == behavior }
+			}
+			c := learningStore{s, &learningSystem{Server: s.server}, does("closes"), does("exits")}
+			add, remove := s.server.Membership.Add, s.server.Membership.Remove
 			s.server.Membership.Remove = func(ctx context.Context, at, member cluster.Node) error {
-				if _, again := removed.Swap(member.ID, true); !again && behavior == "exits" {
-					defer func() { require.NoError(t, s.Kill(ctx, member.ID)) }()
+				if _, again := behaviors.Load(member.ID); !again {
+					defer behave(ctx, member.ID, test.removed)
 				}
 				return remove(ctx, at, member)
 			}
-			if behavior == "closes" {
-				c.closed = func(node string) bool { _, closed := removed.Load(node); return closed }
+			s.server.Membership.Add = func(ctx context.Context, at, member cluster.Node) error {
+				if _, again := behaviors.Load(member.ID); again {
+					if behave(ctx, member.ID, test.added); test.added == "is ignored" {
+						return nil
+					}
+				}
+				return add(ctx, at, member)
 			}
 			require.True(t, nemesis.NeedsTrial(c, []nemesis.Fault{readd}))
 			steps := tryMembership(t, c, s)
 			require.False(t, slices.ContainsFunc(steps, func(s nemesis.TrialStep) bool { return s.Remedy != "" }), steps)
-			require.Equal(t, behavior != "rejoins", nemesis.RuledOut(readd, c), behavior)
 			require.False(t, c.system.RemovalUnknown())
+			require.Equal(t, test.stops, nemesis.RuledOut(readd, c), test)
+			failure := nemesis.LearnedRemoval(c).FailedRejoin
+			require.Equal(t, test.failure == "", failure == "", "%v: %s", test, failure)
+			require.Contains(t, failure, test.failure, test)
 		})
 	}
+}
+
+func TestATrialAcceptsWhatAnotherClusterLearnsMeanwhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 3, "stale", "", 1)
+		s.listingLag = 0
+		var removed sync.Map
+		c := learningStore{memberStore: s, system: &learningSystem{Server: s.server}}
+		c.closed = func(node string) bool { _, closed := removed.Load(node); return closed }
+		add, remove := s.server.Membership.Add, s.server.Membership.Remove
+		s.server.Membership.Remove = func(ctx context.Context, at, member cluster.Node) error {
+			removed.Store(member.ID, true)
+			return remove(ctx, at, member)
+		}
+		s.server.Membership.Add = func(ctx context.Context, at, member cluster.Node) error {
+			if c.closed(member.ID) {
+				c.system.LearnRemoval(nemesis.RemovalResult{Stops: true})
+			}
+			return add(ctx, at, member)
+		}
+		steps := tryMembership(t, c, s)
+		require.Empty(t, steps[len(steps)-1].Remedy)
+	})
 }
 
 func TestMembersAreReconfiguredIfOnlyTheLeaderListsThem(t *testing.T) {

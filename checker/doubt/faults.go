@@ -26,6 +26,8 @@ var (
 		"The system may acknowledge a change before it is committed, or the client may ignore an error.")
 	LaggingLearner = define("lagging-learner", "a learner that did not catch up within the outage limit, without a fault",
 		"No learner had caught up before, and some systems send them nothing.")
+	FailedRejoin = define("failed-rejoin", "a removed node that kept running, but did not rejoin with its data",
+		"The system has no `removed_log`, and may refuse former members.")
 	Resumed = define("resumed", "a harness error before a soak was resumed",
 		"Whatever stopped the soak may have caused it.")
 )

@@ -152,7 +152,7 @@ func (s *System) Farewell() string {
 	if s.Membership == nil {
 		return ""
 	}
-	if stops := s.admins.removalStops.Load(); stops != nil && *stops {
+	if s.LearnedRemoval().Stops {
 		return cluster.AnyExit
 	}
 	return s.Membership.removedLog()
@@ -162,11 +162,16 @@ var _ nemesis.RemovalLearner = (*System)(nil)
 
 // RemovalUnknown implements nemesis.RemovalLearner.
 func (s *System) RemovalUnknown() bool {
-	return s.Membership != nil && s.Membership.RemovedLog == nil && s.admins.removalStops.Load() == nil
+	return s.Membership != nil && s.Membership.RemovedLog == nil && s.admins.removal.Load() == nil
 }
 
 // LearnRemoval implements nemesis.RemovalLearner. The first result stands, since other clusters may rely on it.
-func (s *System) LearnRemoval(stops bool) { s.admins.removalStops.CompareAndSwap(nil, &stops) }
+func (s *System) LearnRemoval(r nemesis.RemovalResult) { s.admins.removal.CompareAndSwap(nil, &r) }
+
+// LearnedRemoval implements nemesis.RemovalLearner.
+func (s *System) LearnedRemoval() nemesis.RemovalResult {
+	return *cmp.Or(s.admins.removal.Load(), new(nemesis.RemovalResult))
+}
 
 // Administer implements cluster.Administered.
 func (s *System) Administer(nodes []cluster.Node) cluster.Administrator {
@@ -289,8 +294,8 @@ const adminIdle = 30 * time.Second
 // adminPrograms holds the client programs that send admin requests. They are separate from the workload's, which
 // may all be busy, and they outlive an administrator, which lasts for one request.
 type adminPrograms struct {
-	namespace    atomic.Value         // a string; see System.currentNamespace
-	removalStops atomic.Pointer[bool] // see System.LearnRemoval
+	namespace atomic.Value                          // a string; see System.currentNamespace
+	removal   atomic.Pointer[nemesis.RemovalResult] // see System.LearnRemoval
 
 	mu   sync.Mutex
 	idle map[*program]*time.Timer // the timer ends the program

@@ -151,6 +151,12 @@ func (p *Plan) fitFaults(r Request) (err error) {
 		return &systems.OptionError{Option: "faults", Problem: err.Error()}
 	}
 	p.skip(r.Selection, p.Options.Excludes) // Validate rejects such a fault if it was named
+	p.Options.Named = nil
+	for _, f := range p.Faults {
+		if r.Selection.Named(f) {
+			p.Options.Named = append(p.Options.Named, f.Name)
+		}
+	}
 	if adaptive {
 		err = p.adapt(r)
 	} else {

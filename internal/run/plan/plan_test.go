@@ -198,3 +198,11 @@ func TestOnlyADefaultRunChoosesSettings(t *testing.T) {
 	_, err := varied("default", 1, func(r *Request) { r.Options.Vary = []string{"batch=2"} })
 	require.ErrorContains(t, err, "with one of")
 }
+
+// Catches a named fault that the run may drop, once it turns out to be impossible, as if a group had selected it.
+func TestThePlanKeepsWhichFaultsWereNamed(t *testing.T) {
+	p, err := Make(request(t, "process,kill-leader"))
+	require.NoError(t, err)
+	require.Greater(t, len(p.Faults), 1)
+	require.Equal(t, []string{"kill-leader"}, p.Options.Named)
+}

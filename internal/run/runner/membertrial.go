@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"coup/checker/doubt"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/nemesis"
@@ -20,6 +21,9 @@ const (
 
 const noteRemovalStops = "A removed node exits or does not rejoin with its data, so coup emptied its disk, and never " +
 	"removed the leader. If it should rejoin, set membership.removed_log = \"\"."
+
+const hintFailedRejoin = "If it should rejoin, this is a bug. If a removed node stops for good, set " +
+	"membership.removed_log to what it logs."
 
 // tryMembership tries the membership requests, and finds out what a removed node does. If they do not work, the run
 // goes on without its faults, and cannot pass. tryMembership reports whether the run has anything left to do.
@@ -44,7 +48,8 @@ func (r *running) tryMembership(l *loop) bool {
 	case last.Remedy != "":
 		l.failed(stepTrial, diagnosis, begun)
 		r.info.Findings = append(r.info.Findings, record.Reason{Verdict: record.Inconclusive, Checker: NameRun,
-			Text: "Membership was not tested, because " + diagnosis})
+			Text:   "Membership was not tested, because " + diagnosis,
+			Waiver: "delete the table `[membership]` from the system file"})
 		r.brokenMembership = true
 	case err == nil:
 		l.done(stepTrial, last.Detail, begun)
@@ -53,6 +58,7 @@ func (r *running) tryMembership(l *loop) bool {
 		l.problem("After a trial of the membership requests, %v.", err)
 		return false
 	}
+	r.reportRemoval()
 	faults := r.playableFaults(l.options)
 	l.injector.replan(faults)
 	return len(faults) > 0 || len(r.Faults) == 0
@@ -90,19 +96,34 @@ func (r *running) playableFaults(o Options) []nemesis.Fault {
 		r.info.Scope.Note(noteRemovalStops)
 	}
 	faults := slices.DeleteFunc(slices.Clone(r.Faults), func(f nemesis.Fault) bool {
-		broken := r.brokenMembership && f.Class == nemesis.ClassMembership
+		broken := r.brokenMembership && changesMembers(f)
 		return o.Schedule == nil && (broken || nemesis.RuledOut(f, r.cluster))
 	})
 	if len(faults) < len(r.Faults) {
 		r.info.Plan = o.Spec(faults).Requirements()
 	}
-	changesMembers := slices.ContainsFunc(faults, func(f nemesis.Fault) bool { return f.Class == nemesis.ClassMembership })
+	return o.scriptsOn(r.cluster, r.crash.covered(faults), systems.Faults(r.System))
+}
+
+func changesMembers(f nemesis.Fault) bool { return f.Class == nemesis.ClassMembership }
+
+// reportRemoval records what follows from the behavior of removed nodes, even if the trial of another cluster found it:
+// a rejoin that failed without an explanation, and the faults that are ruled out.
+func (r *running) reportRemoval() {
+	if failure := nemesis.LearnedRemoval(r.cluster).FailedRejoin; failure != "" {
+		r.info.Findings = append(r.info.Findings, record.Reason{Verdict: record.Inconclusive, Checker: NameRun,
+			Doubt: doubt.FailedRejoin, Text: "Without any fault, " + failure + ".", Hint: hintFailedRejoin})
+	}
+	testsMembership := slices.ContainsFunc(r.Faults,
+		func(f nemesis.Fault) bool { return changesMembers(f) && !nemesis.RuledOut(f, r.cluster) })
 	for _, f := range r.Faults {
-		needed := !changesMembers || slices.Contains(o.Required, f.Name)
-		if needed && nemesis.RuledOut(f, r.cluster) {
-			r.info.Findings = append(r.info.Findings, record.Reason{Verdict: record.Inconclusive, Checker: NameRun,
-				Text: fmt.Sprintf("%v, and these do not. Omit it from --faults.", f.Check(r.cluster))})
+		if !nemesis.RuledOut(f, r.cluster) {
+			continue
+		}
+		omitted := nemesis.LeftOut{Fault: f, Reason: f.Check(r.cluster), Waiver: "omit `" + f.Name + "` from `--faults`"}
+		record.AddSkipped(&r.info.Scope, skippedFault(omitted))
+		if !testsMembership || slices.Contains(r.Options.Named, f.Name) || slices.Contains(r.Options.Required, f.Name) {
+			r.info.Findings = append(r.info.Findings, untestedFault(omitted))
 		}
 	}
-	return o.scriptsOn(r.cluster, r.crash.covered(faults), systems.Faults(r.System))
 }

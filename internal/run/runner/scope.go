@@ -14,12 +14,15 @@ const NoteUnsyncedKept = "Killed nodes kept their unsynced writes, so a missing 
 // NoteAdditional is in the scope of an additional cluster.
 const NoteAdditional = "This is an additional cluster of a default run. The first cluster tests the required faults."
 
+func skippedFault(l nemesis.LeftOut) record.SkippedFault {
+	return record.SkippedFault{Fault: l.Fault.Name, Reason: strings.TrimPrefix(l.Reason.Error(), l.Fault.Name+" ")}
+}
+
 // scope returns what is known about the scope of the verdict before the run starts.
 func (s Setup) scope() record.Scope {
 	scope := record.Scope{Background: s.Options.Trouble, MinValueSize: s.Options.ValueSize}
 	for _, l := range s.Skipped {
-		reason := strings.TrimPrefix(l.Reason.Error(), l.Fault.Name+" ")
-		scope.Skipped = append(scope.Skipped, record.SkippedFault{Fault: l.Fault.Name, Reason: reason})
+		scope.Skipped = append(scope.Skipped, skippedFault(l))
 	}
 	if !s.Options.LoseUnsynced && slices.ContainsFunc(s.Faults, nemesis.Fault.Kills) {
 		s.noteUnsyncedKept(&scope)

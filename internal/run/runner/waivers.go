@@ -2,10 +2,10 @@ package runner
 
 import (
 	"fmt"
-	"strings"
 
 	"coup/checker/record"
 	"coup/internal/results/rundir"
+	"coup/nemesis"
 	"coup/systems"
 )
 
@@ -33,10 +33,13 @@ func definitionsOf(system systems.System) map[string]string {
 func (s Setup) untestedFaults() (findings []record.Reason) {
 	for _, l := range s.Skipped {
 		if l.Waiver != "" {
-			reason := strings.TrimPrefix(l.Reason.Error(), l.Fault.Name+" ")
-			findings = append(findings, record.Reason{Verdict: record.Inconclusive, Checker: NameRun, Waiver: l.Waiver,
-				Text: fmt.Sprintf("The required fault %s was not tested. It %s.", l.Fault.Name, reason)})
+			findings = append(findings, untestedFault(l))
 		}
 	}
 	return findings
+}
+
+func untestedFault(l nemesis.LeftOut) record.Reason {
+	return record.Reason{Verdict: record.Inconclusive, Checker: NameRun, Waiver: l.Waiver,
+		Text: fmt.Sprintf("The required fault %s was not tested. It %s.", l.Fault.Name, skippedFault(l).Reason)}
 }

@@ -36,7 +36,7 @@ func (c canary) check() error {
 		Workers: 1, KeyTimeout: time.Minute, AllowNoFaults: true, MinOps: 1, MinBefore: 1,
 		Lease: &register.LeaseBound{Drift: 10, Patience: 10 * time.Millisecond},
 	}
-	report := Conclude(c.evidence, find(context.Background(), c.evidence, options), options)
+	report := conclude(c.evidence, find(context.Background(), c.evidence, options), options)
 	if report.Verdict != c.verdict {
 		return fmt.Errorf("%s: the verdict is %s, not %s", c.name, report.Verdict, c.verdict)
 	}

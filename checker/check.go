@@ -21,16 +21,16 @@ import (
 func Check(ctx context.Context, evidence record.Evidence, options Options) Report {
 	findings := find(ctx, evidence, options)
 	findings.Canary = Canary()
-	return Conclude(evidence, findings, options)
+	return conclude(evidence, findings, options)
 }
 
 // Judge is like [Check], but skips the self-test. Use it to check many runs, and call [Canary] once yourself.
 func Judge(ctx context.Context, evidence record.Evidence, options Options) Report {
-	return Conclude(evidence, find(ctx, evidence, options), options)
+	return conclude(evidence, find(ctx, evidence, options), options)
 }
 
-// Findings holds the individual results of the checkers, which [Conclude] combines.
-type Findings struct {
+// allFindings holds the individual results of the checkers, which conclude combines.
+type allFindings struct {
 	Canary          error // a failed self-test, which means that the checkers cannot be trusted
 	Linearizability register.LinearizabilityResult
 	Objects         *record.Finding // for objects other than registers; nil if the run has none
@@ -48,7 +48,7 @@ type Findings struct {
 }
 
 // find runs each checker on the evidence.
-func find(ctx context.Context, evidence record.Evidence, options Options) Findings {
+func find(ctx context.Context, evidence record.Evidence, options Options) allFindings {
 	evidence = record.WithKeyCache(record.InOrder(evidence))
 	j := checkState{evidence: evidence, options: options}
 	j.strict, j.excused = register.ExcuseLeaseReads(evidence, options.forRegister())
@@ -73,7 +73,7 @@ func find(ctx context.Context, evidence record.Evidence, options Options) Findin
 
 // missingReports adds an unknown result wherever the record lacks data that the nodes always report, so that a check
 // that had no data cannot contribute to a pass.
-func missingReports(findings *Findings, evidence record.Evidence, options Options) {
+func missingReports(findings *allFindings, evidence record.Evidence, options Options) {
 	changes, bare := 0, 0
 	for _, op := range evidence.Ops {
 		if op.Outcome == history.OK && (op.F == history.Write || op.F == history.CAS) {

@@ -22,7 +22,7 @@ const healTimeout = 30 * time.Second
 // longestSummary is the length to which a finding is shortened where it sums up its checker.
 const longestSummary = 120
 
-// Conclude combines the findings of the checkers into a report. Its verdict is the first of these that applies:
+// conclude combines the findings of the checkers into a report. Its verdict is the first of these that applies:
 //
 //   - Violation: a key is not linearizable (excluding lease reads while clocks exceeded the lease's bound), a
 //     leadership invariant is broken, revisions contradict each other, an action log shows that a node broke Raft's
@@ -35,7 +35,7 @@ const longestSummary = 120
 //   - Inconclusive: the search for a key exceeded its budget, there is a coverage gap, too few operations succeeded
 //     before the first fault, or the run ended early.
 //   - Pass otherwise.
-func Conclude(evidence record.Evidence, findings Findings, options Options) Report {
+func conclude(evidence record.Evidence, findings allFindings, options Options) Report {
 	evidence = record.InOrder(evidence)
 	missed := progress.MissedDeadlines(evidence, options.forProgress())
 	for i := range missed {

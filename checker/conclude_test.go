@@ -338,9 +338,9 @@ func TestCanary(t *testing.T) {
 		require.True(t, caught[name], "%s could find nothing any more, and nobody would notice", name)
 	}
 	findings := find(t.Context(), passingRun(), Options{})
-	require.Equal(t, record.Pass, Conclude(passingRun(), findings, Options{}).Verdict)
+	require.Equal(t, record.Pass, conclude(passingRun(), findings, Options{}).Verdict)
 	findings.Canary = errors.New("a stale read: the verdict is pass, not violation")
-	report := Conclude(passingRun(), findings, Options{})
+	report := conclude(passingRun(), findings, Options{})
 	require.Equal(t, record.Harness, report.Verdict)
 	require.Equal(t,
 		"The checkers failed on a history whose verdict is known: a stale read: the verdict is pass, not violation.",
@@ -378,7 +378,7 @@ func TestReasonsAreLimited(t *testing.T) {
 // Catches a violation that is reported although the checkers disagree on it. In that case a checker is broken, not the
 // system.
 func TestCheckersThatDisagree(t *testing.T) {
-	report := Conclude(passingRun(), Findings{Linearizability: register.LinearizabilityResult{
+	report := conclude(passingRun(), allFindings{Linearizability: register.LinearizabilityResult{
 		Keys: 2, OK: 1,
 		Suspect: []register.KeyResult{{Key: "k4", Outcome: register.NotLinearizable, Contested: true, Explanation: []string{"No."}}},
 	}}, Options{})

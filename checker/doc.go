@@ -5,7 +5,7 @@
 // package knows when faults were active, but depends neither on the code that injects them nor on any environment.
 //
 // A report's [record.Verdict] is [record.Pass] only if no checker found a violation, the cluster made progress whenever
-// it had a healthy quorum, and clients did enough work during and after each fault. [Conclude] lists the rules.
+// it had a healthy quorum, and clients did enough work during and after each fault. conclude.go lists the rules.
 //
 // This package combines the results of the checkers, which are implemented in its subpackages:
 //

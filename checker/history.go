@@ -261,7 +261,7 @@ func concludeHistory(result *register.LinearizabilityResult, objects map[string]
 		report.conclude(NameRevisions, summary, reasons)
 	}
 	summary, reasons := concludeHarness(
-		checkState{findings: Findings{Canary: Canary(), Linearizability: report.Linearizability}})
+		checkState{findings: allFindings{Canary: Canary(), Linearizability: report.Linearizability}})
 	report.conclude(NameHarness, summary, reasons)
 	incomplete := record.Reasons(record.Inconclusive, damage)
 	if stats.OK == 0 {

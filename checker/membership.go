@@ -16,8 +16,8 @@ import (
 // NameMembership names the checker of membership requests.
 const NameMembership = "membership"
 
-// Membership checks the membership requests that each fault recorded, as one linearizable object.
-func Membership(faults []record.Fault) (finding record.Finding) {
+// checkMembership checks the membership requests that each fault recorded, as one linearizable object.
+func checkMembership(faults []record.Fault) (finding record.Finding) {
 	var sum membership.Stats
 	for _, f := range faults {
 		if f.Membership == nil {
@@ -53,7 +53,7 @@ var membershipRow = row{
 		return slices.ContainsFunc(j.evidence.Faults, func(f record.Fault) bool { return f.Membership != nil })
 	},
 	conclude: func(j checkState) (string, []record.Reason) {
-		summary, reasons := record.Conclude(Membership(j.evidence.Faults))
+		summary, reasons := record.Conclude(checkMembership(j.evidence.Faults))
 		for _, f := range j.evidence.Faults {
 			if reason, differ := differingMembers(j.evidence, f, j.options); differ {
 				reasons = append(reasons, reason)

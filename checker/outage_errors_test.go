@@ -22,6 +22,6 @@ func TestAnOutageQuotesItsOwnError(t *testing.T) {
 		{Since: 1, At: 4}: "earlier", {Since: 1, Nodes: []string{"n2"}}: "other"} {
 		evidence := record.Evidence{Ops: ops,
 			Findings: []record.Reason{{Verdict: record.Unavailable, Checker: "run", Anomaly: outage}}}
-		require.Contains(t, Conclude(evidence, Findings{}, Options{}).Reasons[0].Details[0], want)
+		require.Contains(t, conclude(evidence, allFindings{}, Options{}).Reasons[0].Details[0], want)
 	}
 }

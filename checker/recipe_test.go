@@ -62,7 +62,7 @@ func TestSteps(t *testing.T) {
 	for timeout, want := range map[time.Duration]record.Verdict{0: record.Inconclusive,
 		205 * time.Millisecond: record.Inconclusive,
 		204 * time.Millisecond: record.Unavailable} {
-		report := Conclude(evidence, Findings{}, Options{Recipe: &progress.Recipe{Name: "r", ElectionTimeout: timeout}})
+		report := conclude(evidence, allFindings{}, Options{Recipe: &progress.Recipe{Name: "r", ElectionTimeout: timeout}})
 		require.Equal(t, want, report.Verdict, "two election time-outs of %v", timeout)
 		require.Equal(t, steps, report.Recipe.Steps)
 	}

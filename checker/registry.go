@@ -74,24 +74,24 @@ var checkers = []row{
 	},
 	membershipRow,
 	finding(NameLeaders, func(j *checkState) { j.findings.Leaders = raftstate.Leaders(j.evidence) },
-		func(f Findings) *record.Finding { return &f.Leaders }),
+		func(f allFindings) *record.Finding { return &f.Leaders }),
 	finding(NameVotes, func(j *checkState) { j.findings.Votes = checkVotes(*j) },
-		func(f Findings) *record.Finding { return &f.Votes }),
+		func(f allFindings) *record.Finding { return &f.Votes }),
 	finding(NameIndexes, func(j *checkState) {
 		if j.options.ReportsRaftState { // otherwise the nodes' indexes are not comparable
 			found := indexes(j.evidence, j.options)
 			j.findings.Indexes = &found
 		}
-	}, func(f Findings) *record.Finding { return f.Indexes }),
+	}, func(f allFindings) *record.Finding { return f.Indexes }),
 	finding(NameRevisions, func(j *checkState) {
 		if g := j.options.guarantee(); g.Weak() {
 			j.findings.Revisions = weakRevisions(j.strict.Ops, g, j.circumstances())
 		} else {
 			j.findings.Revisions = raftstate.Revisions(j.strict.Ops)
 		}
-	}, func(f Findings) *record.Finding { return &f.Revisions }),
+	}, func(f allFindings) *record.Finding { return &f.Revisions }),
 	finding(NameStates, func(j *checkState) { j.findings.States = raftstate.States(j.evidence.Observations) },
-		func(f Findings) *record.Finding { return &f.States }),
+		func(f allFindings) *record.Finding { return &f.States }),
 	{
 		name:     NameActions,
 		applies:  func(j checkState) bool { return j.evidence.Actions != nil },
@@ -137,7 +137,7 @@ type row struct {
 // checkState is the state that the checkers of a run share.
 type checkState struct {
 	evidence record.Evidence
-	findings Findings
+	findings allFindings
 	options  Options
 	report   *Report // for results that the report shows besides summary and reasons
 
@@ -149,7 +149,7 @@ type checkState struct {
 
 // finding returns the row for a checker that produces a Finding. of returns that Finding, or nil if the checker does
 // not apply to the run.
-func finding(name string, check func(*checkState), of func(Findings) *record.Finding) row {
+func finding(name string, check func(*checkState), of func(allFindings) *record.Finding) row {
 	return row{
 		name:     name,
 		check:    func(_ context.Context, j *checkState) { check(j) },

@@ -16,7 +16,7 @@ type Report struct {
 	Verdict record.Verdict  `json:"verdict"`
 	Reasons []record.Reason `json:"reasons"` // most severe first; empty for a pass
 	// DistinctFailures groups the violations and outages among the reasons, in the order of their onset. It is
-	// derived from the directory of a run, so [Check] and [Conclude] leave it empty.
+	// derived from the directory of a run, so [Check] leaves it empty.
 	DistinctFailures []Failure `json:"distinct_failures,omitempty"`
 	// Checkers holds the result of each checker, in display order.
 	Checkers        []Result                       `json:"checkers"`

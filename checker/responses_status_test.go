@@ -22,7 +22,7 @@ func TestAnImpossibleStatusIsNotDropped(t *testing.T) {
 		e, when, got := checkertest.TwoKills(), checkertest.At(c.ms), record.Pass
 		e.Observations = []record.Observation{{Node: "n1", Error: c.before},
 			{Node: "n1", Asked: when, Time: when, Error: history.ErrorImpossible + ": no such table"}}
-		for _, r := range Conclude(e, Findings{}, Options{}).Reasons {
+		for _, r := range conclude(e, allFindings{}, Options{}).Reasons {
 			if r.Checker == NameResponses {
 				got = r.Verdict
 			}

@@ -72,14 +72,14 @@ func TestOnlyAProvenFaultTestsItsClass(t *testing.T) {
 		if c.tested {
 			want = []string{"process", "disk", "membership"}
 		}
-		require.Equal(t, want, Conclude(e, Findings{}, Options{}).Scope.UntestedClasses, name)
+		require.Equal(t, want, conclude(e, allFindings{}, Options{}).Scope.UntestedClasses, name)
 	}
 }
 
 func TestAFaultTestsEveryClassWhoseEffectItShowed(t *testing.T) {
 	e := passingRun()
 	e.Faults[0].Class, e.Faults[1].Class = "other", "other"
-	untested := func() []string { return Conclude(e, Findings{}, Options{}).Scope.UntestedClasses }
+	untested := func() []string { return conclude(e, allFindings{}, Options{}).Scope.UntestedClasses }
 	require.Equal(t, []string{"network", "process", "disk", "clock", "membership"}, untested())
 	e.Scope.Injected = []string{"crash-point"}
 	require.Equal(t, []string{"network", "clock", "membership"}, untested(), "it hit a first start")
@@ -107,7 +107,7 @@ func TestAFaultWithoutTheEffectOfItsClassDoesNotTestIt(t *testing.T) {
 		e := passingRun()
 		f := &e.Faults[0]
 		f.Class, f.Connections, f.Cut, f.QuorumProven = c.fault.Class, c.fault.Connections, c.fault.Cut, c.fault.QuorumProven
-		r := Conclude(e, Findings{}, Options{})
+		r := conclude(e, allFindings{}, Options{})
 		require.Contains(t, r.Scope.Injected, f.Name)
 		require.Equal(t, c.note != "", slices.Contains(r.Scope.UntestedClasses, f.Class), "%+v", c.fault)
 		require.Equal(t, c.note != "", len(r.Scope.Notes) > 0, "%+v: %q", c.fault, r.Scope.Notes)

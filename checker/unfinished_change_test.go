@@ -49,7 +49,7 @@ func TestAChangeThatAHealthyQuorumNeverFinishesIsUnavailable(t *testing.T) {
 					To: 4 * s, Cleared: record.Never, Membership: &membership.History{Version: 1, Requests: requests}}},
 			}
 			test.vary(&e, &requests[1])
-			report := Conclude(e, Findings{}, Options{})
+			report := conclude(e, allFindings{}, Options{})
 			require.Equal(t, test.want, report.Verdict, report.Reasons)
 		})
 	}

@@ -16,9 +16,6 @@ type Point = faultspec.Point
 // Moment records an event at which a failpoint can trigger.
 type Moment = faultspec.Moment
 
-// PointReport reports whether a failpoint has triggered.
-type PointReport = faultspec.PointReport
-
 // A FailpointSetter can block a node at a chosen event.
 type FailpointSetter interface {
 	Breakable() error

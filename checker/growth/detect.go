@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// A Rule says how much a series must rise to have a trend.
-type Rule struct {
+// A trendRule says how much a series must rise to have a trend.
+type trendRule struct {
 	Least float64 // the smallest rise that matters
 	Share float64 // the same, as a fraction of the first level
 	// Explained is the rise per second that the workload accounts for. It does not count toward Least.
@@ -45,7 +45,7 @@ const (
 // level must rise from each period to the next without leveling off, and must end above the peaks of the beginning. So
 // neither noise, a step, a cache that fills nor the sawtooth of a compaction is a trend. For growth that begins late,
 // detect applies the same test to the second half.
-func detect(s Series, r Rule) (Rise, bool) {
+func detect(s Series, r trendRule) (Rise, bool) {
 	if rise, ok := r.detect(s.Buckets, s.warmUp()); ok {
 		return rise, true
 	}
@@ -53,7 +53,7 @@ func detect(s Series, r Rule) (Rise, bool) {
 }
 
 // detect looks for a trend after the first skip buckets.
-func (r Rule) detect(buckets []Bucket, skip int) (Rise, bool) {
+func (r trendRule) detect(buckets []Bucket, skip int) (Rise, bool) {
 	size := r.periodSize(len(buckets) - skip)
 	if size == 0 {
 		return Rise{}, false
@@ -78,7 +78,7 @@ func (r Rule) detect(buckets []Bucket, skip int) (Rise, bool) {
 func (s Series) warmUp() int { return len(s.Buckets) / 5 }
 
 // periodSize returns how many of some buckets each period gets, or 0 if those are too few to show a trend.
-func (r Rule) periodSize(buckets int) int {
+func (r trendRule) periodSize(buckets int) int {
 	size := buckets / periods
 	if size < minPerPeriod || r.Noisy && size < minNoisy {
 		return 0
@@ -87,7 +87,7 @@ func (r Rule) periodSize(buckets int) int {
 }
 
 // quantiles returns which of its values count as the level of a period, and as its peak.
-func (r Rule) quantiles() (level, peak float64) {
+func (r trendRule) quantiles() (level, peak float64) {
 	switch {
 	case r.Delayed:
 		return 0.2, 0.5

@@ -35,17 +35,17 @@ const mib = 1 << 20
 
 var metrics = map[Metric]struct {
 	name string
-	rule Rule
+	rule trendRule
 }{
-	Memory:    {"node memory", Rule{Least: 16 * mib, Share: 0.1}},
-	Files:     {"open file count", Rule{Least: 16, Share: 0.1}},
-	Threads:   {"thread count", Rule{Least: 16, Share: 0.1}},
-	Processes: {"process count", Rule{Least: 16, Share: 0.1}},
-	Data:      {"data size", Rule{Least: mib / 2, Share: 0.1}},
-	Failover:  {"failover time", Rule{Least: 0.5, Share: 0.5, Noisy: true}},
-	Start:     {"start time", Rule{Least: 0.3, Share: 0.5, Noisy: true, Delayed: true}},
-	Latency:   {"latency", Rule{Least: 0.01, Share: 1, Noisy: true}},
-	Coup:      {"coup memory", Rule{Least: 32 * mib, Share: 0.1}},
+	Memory:    {"node memory", trendRule{Least: 16 * mib, Share: 0.1}},
+	Files:     {"open file count", trendRule{Least: 16, Share: 0.1}},
+	Threads:   {"thread count", trendRule{Least: 16, Share: 0.1}},
+	Processes: {"process count", trendRule{Least: 16, Share: 0.1}},
+	Data:      {"data size", trendRule{Least: mib / 2, Share: 0.1}},
+	Failover:  {"failover time", trendRule{Least: 0.5, Share: 0.5, Noisy: true}},
+	Start:     {"start time", trendRule{Least: 0.3, Share: 0.5, Noisy: true, Delayed: true}},
+	Latency:   {"latency", trendRule{Least: 0.01, Share: 1, Noisy: true}},
+	Coup:      {"coup memory", trendRule{Least: 32 * mib, Share: 0.1}},
 }
 
 // Name returns the metric's name in reports.

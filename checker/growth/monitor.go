@@ -161,7 +161,7 @@ func (m *Monitor) Log() Log {
 	return Log{Series: clone(m.log.Series), Trends: trends, Oldest: m.log.Oldest}
 }
 
-func (m *Monitor) rule(metric Metric) Rule {
+func (m *Monitor) rule(metric Metric) trendRule {
 	rule := metrics[metric].rule
 	if m.loaded > 0 && metric == Data {
 		rule.Explained = diskFactor * m.added / m.loaded.Seconds()
@@ -173,7 +173,7 @@ func (m *Monitor) rule(metric Metric) Rule {
 
 // withinProcess returns the largest trend among the processes that lived longest. A young process may only be warming
 // up, so its trend counts only if no process is much older, and at least half of those of its age have one too.
-func (m *Monitor) withinProcess(metric Metric, rule Rule) (largest Trend, ok bool) {
+func (m *Monitor) withinProcess(metric Metric, rule trendRule) (largest Trend, ok bool) {
 	lives := slices.Clone(m.longest)
 	for _, l := range m.living {
 		lives = append(lives, l)

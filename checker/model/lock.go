@@ -235,7 +235,7 @@ func (j *objectCheck) holds(tokens bool, minimum leaseMinimum) (all []*hold) {
 		}
 	}
 	for _, h := range all {
-		// A run's history may also abandon a lock that has a handle, so those may expire too.
+		// In a run, a lock with a handle may expire too: the workload abandons it while handles look like tokens.
 		lease := tokens || minimum != nil && h.taken.Out != nil
 		if !lease && h.back == nil && !h.tried {
 			h.until = record.Never

@@ -22,7 +22,7 @@ func TestFileNamesKeepTheirCase(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "coverage.json")
 	stored := `{"version": 1, "points": {"` + old + `": {"seen": {"load": 1}, "hits": {"names": 1}}}}`
 	require.NoError(t, os.WriteFile(path, []byte(stored), 0o644))
-	c, err := Open(path)
+	c, err := OpenBuild(path, "")
 	require.NoError(t, err)
 	c.Saw(Load, map[string]int{point: 1})
 	require.NoError(t, c.Save())

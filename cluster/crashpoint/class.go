@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"coup/internal/results/migrate/coverage"
 )
 
 // A class is a set of crash points that differ only in the name of a file or directory, such as the fsync of each of a
@@ -62,13 +64,12 @@ func wider(point string) (classes []string) {
 	return classes
 }
 
-// classOf returns the narrowest of the classes that contains a point, or the point itself if none does. Like a
-// pattern, a class in lower case contains points in any case.
+// classOf returns the narrowest of the classes that contains a point, or the point itself if none does.
 func classOf[V any](point string, classes map[string]V) string {
 	level := []string{point}
 	for depth := 0; depth <= maxStems && len(classes) > 0; depth++ {
 		for _, name := range level {
-			for _, name := range []string{name, strings.ToLower(name)} {
+			for _, name := range coverage.StoredNames(name) {
 				if _, found := classes[name]; found {
 					return name
 				}

@@ -16,7 +16,7 @@ func TestRunsAddToOneFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "new", "coverage.json")
 	var runs []*Coverage
 	for range 2 {
-		c, err := Open(path)
+		c, err := OpenBuild(path, "")
 		require.NoError(t, err)
 		runs = append(runs, c)
 	}
@@ -26,7 +26,7 @@ func TestRunsAddToOneFile(t *testing.T) {
 		require.NoError(t, runs[i].Save())
 		require.NoError(t, runs[i].Save())
 	}
-	next, err := Open(path)
+	next, err := OpenBuild(path, "")
 	require.NoError(t, err)
 	require.Equal(t, Summary{Seen: []string{"mkdir a", "mkdir b", "mkdir c"}, NeverHit: []string{"mkdir c"}},
 		next.Summary())
@@ -49,7 +49,7 @@ func TestADamagedFileIsSetAside(t *testing.T) {
 		`{"version":1,"points":{"mkdir a":{"hits":{"after":-1}}}}`} {
 		path := filepath.Join(t.TempDir(), "coverage.json")
 		require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
-		c, err := Open(path)
+		c, err := OpenBuild(path, "")
 		require.ErrorContains(t, err, path, text)
 		aside, _ := filepath.Glob(path + ".damaged-*")
 		require.Len(t, aside, 1)
@@ -59,7 +59,7 @@ func TestADamagedFileIsSetAside(t *testing.T) {
 		require.Equal(t, text, string(kept))
 		c.Saw(Load, map[string]int{"mkdir b": 1})
 		require.NoError(t, c.Save())
-		c, err = Open(path)
+		c, err = OpenBuild(path, "")
 		require.NoError(t, err)
 		require.Equal(t, []string{"mkdir b"}, c.Summary().Seen)
 	}

@@ -20,9 +20,6 @@ import (
 	"coup/internal/results/migrate/coverage"
 )
 
-// Open is OpenBuild for a program that has only one build.
-func Open(path string) (*Coverage, error) { return OpenBuild(path, "") }
-
 // OpenBuild returns the coverage of a system that is stored in a file, which need not exist. build identifies the
 // program that is about to run. If the file is damaged or has a later version, OpenBuild renames it, and returns an
 // empty Coverage together with an error that says so.

@@ -82,7 +82,7 @@ func TestConcurrentSavesLoseNoCounts(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "coverage", "system.json")
 	var running sync.WaitGroup
 	for range workers {
-		c, err := Open(path)
+		c, err := OpenBuild(path, "")
 		require.NoError(t, err)
 		running.Go(func() {
 			for range saves {
@@ -94,7 +94,7 @@ func TestConcurrentSavesLoseNoCounts(t *testing.T) {
 		})
 	}
 	running.Wait()
-	c, err := Open(path)
+	c, err := OpenBuild(path, "")
 	require.NoError(t, err)
 	require.Equal(t, workers*saves, c.total.Classes["mkdir a"].seen())
 }

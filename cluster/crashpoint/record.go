@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"coup/internal/results/migrate/coverage"
 )
 
 const (
@@ -109,7 +111,7 @@ func (r *record) add(more record) (dropped int) {
 	for _, name := range more.names() {
 		class := classOf(name, r.Classes)
 		counts := r.Classes[class].plus(more.Classes[name])
-		if strings.EqualFold(class, name) { // a stored name may be in lower case
+		if stored := coverage.StoredNames(name); slices.Contains(stored[:], class) {
 			delete(r.Classes, class)
 			class = name
 		}

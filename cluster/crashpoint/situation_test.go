@@ -26,7 +26,7 @@ func TestSituationsAreAddedToAFileOfVersion2AndSteerTheNextRun(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "coverage.json")
 	require.NoError(t, os.WriteFile(path, []byte(`{"version": 2, "builds": [{"id": ""}], "points": {
 		"mkdir log": {"seen": {"load": 1}, "hits": {"names": 1}, "builds": {"": 1}}}}`), 0o644))
-	c, err := Open(path)
+	c, err := OpenBuild(path, "")
 	require.NoError(t, err)
 	seen := map[string]int{"mkdir log": 1, "rmdir log": 1, "unlink log": 1, "create log": 1, "write log": 1}
 	c.CollectIn(Restarted, Report{Seen: seen})
@@ -36,7 +36,7 @@ func TestSituationsAreAddedToAFileOfVersion2AndSteerTheNextRun(t *testing.T) {
 	}
 	require.NoError(t, c.Save())
 
-	c, err = Open(path)
+	c, err = OpenBuild(path, "")
 	require.NoError(t, err)
 	require.NotContains(t, c.Summary().NeverHit, "mkdir log")
 	armed := func(s Situation) map[Mode]int {

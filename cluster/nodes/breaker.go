@@ -37,8 +37,8 @@ func (c *Cluster[H]) BreakClock(ctx context.Context, id string, f cluster.ClockF
 	return c.Failpoints(ctx, id)
 }
 
-// A DiskReporter is a Host that can report on its disk alone.
-type DiskReporter interface {
+// A diskReporter is a Host that can report on its disk alone.
+type diskReporter interface {
 	DiskReport(ctx context.Context) (cluster.DiskReport, error)
 }
 
@@ -50,7 +50,7 @@ func (c *Cluster[H]) DiskReport(ctx context.Context, id string) (cluster.DiskRep
 	if err != nil {
 		return cluster.DiskReport{}, err
 	}
-	host, ok := any(n.Host).(DiskReporter)
+	host, ok := any(n.Host).(diskReporter)
 	if !ok {
 		return cluster.DiskReport{}, fmt.Errorf("%s: %s %s: %w", c.environment, verb, id, errors.ErrUnsupported)
 	}

@@ -7,8 +7,8 @@ import (
 	"coup/cluster/crashpoint"
 )
 
-// A CrashPointHost is a Host whose disk has a crashpoint.Watcher. Calls of CrashPoints may overlap with any other call.
-type CrashPointHost interface {
+// A crashPointHost is a Host whose disk has a crashpoint.Watcher. Calls of CrashPoints may overlap with any other call.
+type crashPointHost interface {
 	CrashPoints(ctx context.Context, r crashpoint.Request) (crashpoint.Report, error)
 }
 
@@ -20,7 +20,7 @@ func (c *Cluster[H]) CrashPoints(ctx context.Context, id string, r crashpoint.Re
 	if err != nil {
 		return crashpoint.Report{}, err
 	}
-	host, ok := any(n.Host).(CrashPointHost)
+	host, ok := any(n.Host).(crashPointHost)
 	if !ok {
 		return crashpoint.Report{}, fmt.Errorf("%s: %s %s: it has no crash points", c.environment, verb, id)
 	}

@@ -35,7 +35,7 @@ var needs = map[cluster.Disturbance][]string{
 func Offers(features []cluster.Capability, d cluster.Disturbance) error {
 	wanted, known := needs[d]
 	if !known {
-		return &Missing{Feature: "support for " + string(d)}
+		return &missingFeature{Feature: "support for " + string(d)}
 	}
 	return offersAll(features, wanted...)
 }
@@ -54,7 +54,7 @@ func offersAll(features []cluster.Capability, wanted ...string) error {
 			}
 		}
 		if !found.OK {
-			return &Missing{Feature: name, Detail: found.Detail, Remedy: found.Remedy}
+			return &missingFeature{Feature: name, Detail: found.Detail, Remedy: found.Remedy}
 		}
 	}
 	return nil
@@ -66,10 +66,10 @@ func Unsupported(features []cluster.Capability) []cluster.Disturbance {
 		func(d cluster.Disturbance) bool { return Offers(features, d) == nil })
 }
 
-// Missing is the error for a disturbance that the kernel does not support.
-type Missing struct{ Feature, Detail, Remedy string }
+// missingFeature is the error for a disturbance that the kernel does not support.
+type missingFeature struct{ Feature, Detail, Remedy string }
 
-func (m *Missing) Error() string {
+func (m *missingFeature) Error() string {
 	text := "this kernel lacks " + m.Feature
 	if m.Detail != "" {
 		text += " (" + m.Detail + ")"

@@ -281,7 +281,7 @@ func printMembers(out io.Writer, c api.Configuration, leader api.Status) error {
 // survival returns a line that says how many more failures the cluster tolerates, according to its leader.
 func survival(leader api.Status) string {
 	switch {
-	case leader.Survives == nil: // an older node, or not the leader
+	case leader.Survives == nil: // only a leader may report it
 		return ""
 	case *leader.Survives == 0:
 		return "the cluster survives no further failure: if one more voter fails, all reads and writes stop\n"

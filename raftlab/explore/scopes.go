@@ -8,8 +8,8 @@ type Scope struct {
 	Bounds Bounds
 }
 
-// Scopes returns searches that together cover the conditions of most known Raft bugs, cheapest first.
-func Scopes() []Scope {
+// scopes returns searches that together cover the conditions of most known Raft bugs, cheapest first.
+func scopes() []Scope {
 	return []Scope{
 		{"a snapshot and a crash", Bounds{Voters: 3, Elections: 1, Requests: 1, Crashes: 1, Snapshots: 1}},
 		{"a snapshot in place of a lost message", Bounds{Voters: 3, Requests: 2, Losses: 1, Snapshots: 1}},
@@ -43,7 +43,7 @@ type Covered struct {
 // Cover searches each scope in turn and passes each result to onCovered. It stops at the first violation or when ctx is
 // done. o.Bounds is ignored.
 func Cover(ctx context.Context, o Options, onCovered func(Covered)) error {
-	for _, s := range Scopes() {
+	for _, s := range scopes() {
 		if ctx.Err() != nil {
 			return nil
 		}

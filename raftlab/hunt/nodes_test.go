@@ -127,7 +127,7 @@ func TestReplaysAreCounted(t *testing.T) {
 			{"a", s.String(), carried{}.String()},
 			{"b", carried{found: true, tries: 3}.String(), carried{found: true, tries: 1}.String()},
 			{"c", carried{}.String(), carried{}.String()},
-			{"d", "I1: 0 of 3", "votes: 2 of 20"}, // as earlier releases wrote it
+			{"d", "0 of 3", "2 of 20"},
 		}))
 }
 

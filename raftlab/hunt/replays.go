@@ -91,7 +91,7 @@ func tally(environment string, rows [][]string) string {
 				continue
 			}
 			found[i]++
-			if !strings.Contains(" "+side, " 0 of ") { // older rows have a checker's name first
+			if !strings.HasPrefix(side, "0 of ") {
 				failed[i]++
 			}
 		}

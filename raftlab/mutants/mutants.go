@@ -65,7 +65,7 @@ func Load(dir string) ([]Mutant, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read mutant: %w", err)
 		}
-		m, err := Parse(strings.TrimSuffix(name, ".patch"), text)
+		m, err := parsePatch(strings.TrimSuffix(name, ".patch"), text)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", file, err)
 		}
@@ -74,8 +74,8 @@ func Load(dir string) ([]Mutant, error) {
 	return all, nil
 }
 
-// Parse parses one patch file.
-func Parse(name string, text []byte) (Mutant, error) {
+// parsePatch parses one patch file.
+func parsePatch(name string, text []byte) (Mutant, error) {
 	files, preamble, err := gitdiff.Parse(bytes.NewReader(text))
 	if err != nil {
 		return Mutant{}, fmt.Errorf("not a unified diff: %w", err)

@@ -32,13 +32,13 @@ const change = `--- a/word.go
 `
 
 func TestParse(t *testing.T) {
-	m, err := Parse("word", []byte(header+change))
+	m, err := parsePatch("word", []byte(header+change))
 	require.NoError(t, err)
 	require.Equal(t, "nothing is acknowledged in vain", m.Rule)
 	require.Equal(t, 45*time.Second, m.Budget)
 	require.Equal(t, "it is too quick", m.Hidden)
 	require.False(t, m.Liveness())
-	m, err = Parse("word", []byte("rule: L3: all comes\ndetector: disk\n"+change))
+	m, err = parsePatch("word", []byte("rule: L3: all comes\ndetector: disk\n"+change))
 	require.NoError(t, err)
 	require.True(t, m.Liveness())
 }
@@ -58,7 +58,7 @@ func TestParseRefuses(t *testing.T) {
 		"unplayed: the":                  "rule: x\ndetector: y\nunplayed:\n" + change,
 		"unplayed applies only to a bug": "rule: x\ndetector: y\nunplayed: z\nsweep: no\n" + change,
 	} {
-		_, err := Parse("word", []byte(text))
+		_, err := parsePatch("word", []byte(text))
 		require.ErrorContains(t, err, name)
 	}
 }
@@ -67,7 +67,7 @@ func TestOverlayChangesACopyOnly(t *testing.T) {
 	root, dir := t.TempDir(), t.TempDir()
 	source := "package word\n\nconst Word = \"right\"\n"
 	require.NoError(t, os.WriteFile(filepath.Join(root, "word.go"), []byte(source), 0o600))
-	m, err := Parse("word", []byte(header+change))
+	m, err := parsePatch("word", []byte(header+change))
 	require.NoError(t, err)
 	_, err = m.overlay(root, dir)
 	require.NoError(t, err)
@@ -83,26 +83,26 @@ func TestOverlayRefusesAPatchThatNoLongerFits(t *testing.T) {
 	root := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(root, "word.go"), []byte("package word\n\nconst Word = \"moved\"\n"),
 		0o600))
-	m, err := Parse("word", []byte(header+change))
+	m, err := parsePatch("word", []byte(header+change))
 	require.NoError(t, err)
 	_, err = m.overlay(root, t.TempDir())
 	require.ErrorContains(t, err, "no longer applies to word.go")
 }
 
 func TestAMutantForTheSimulatorAlone(t *testing.T) {
-	m, err := Parse("word", []byte("rule: x\ndetector: I4\nsource: somewhere\nsweep: --nodes 3\n"+change))
+	m, err := parsePatch("word", []byte("rule: x\ndetector: I4\nsource: somewhere\nsweep: --nodes 3\n"+change))
 	require.NoError(t, err)
 	require.Empty(t, m.Hidden)
 	require.Equal(t, defaultBudget, m.Budget)
 	require.Equal(t, []string{"--nodes", "3"}, m.Sweep)
-	m, err = Parse("word", []byte("rule: x\nbenign: true\n"+change))
+	m, err = parsePatch("word", []byte("rule: x\nbenign: true\n"+change))
 	require.NoError(t, err)
 	require.True(t, m.Benign)
 }
 
 // Catches a patch that is rejected because lines were added above it, and one that is applied in the wrong place.
 func TestAPatchFollowsItsLines(t *testing.T) {
-	m, err := Parse("word", []byte(header+change))
+	m, err := parsePatch("word", []byte(header+change))
 	require.NoError(t, err)
 	for source, want := range map[string]string{
 		"// one\n// two\npackage word\n\nconst Word = \"right\"\n": "// one\n// two\npackage word\n\nconst Word = \"wrong\"\n",
@@ -217,7 +217,7 @@ func main() {
 	require.NoError(t, os.WriteFile(filepath.Join(root, "go.mod"), []byte("module word\n\ngo 1.26\n"), 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(root, "main.go"), []byte(source), 0o600))
 	bug := func(name, old, new string) Mutant {
-		m, err := Parse(name, []byte("rule: x\ndetector: y\n\n--- a/main.go\n+++ b/main.go\n@@ -1,1 +1,1 @@\n-"+old+"\n+"+new+
+		m, err := parsePatch(name, []byte("rule: x\ndetector: y\n\n--- a/main.go\n+++ b/main.go\n@@ -1,1 +1,1 @@\n-"+old+"\n+"+new+
 			"\n"))
 		require.NoError(t, err)
 		return m

@@ -28,7 +28,7 @@ detector: leaders
 	require.NoError(t, os.WriteFile(filepath.Join(root, "p.go"), []byte(source), 0o644))
 	refreshed, err := Refresh(root, []byte(patch))
 	require.NoError(t, err)
-	m, err := Parse("m", refreshed)
+	m, err := parsePatch("m", refreshed)
 	require.NoError(t, err)
 	_, mutated, err := apply(root, m.files[0])
 	require.NoError(t, err)

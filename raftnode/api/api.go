@@ -131,7 +131,7 @@ type Configuration struct {
 	Leader    raft.NodeID `json:"leader,omitempty"`
 	LeaderURL string      `json:"leader_url,omitempty"`
 	Node      raft.NodeID `json:"node"`
-	// ClientURLs holds the members' client URLs, as far as the node knows them. Older nodes omit it.
+	// ClientURLs holds the members' client URLs, as far as the node knows them. It may be absent.
 	ClientURLs map[raft.NodeID]string `json:"client_urls,omitempty"`
 }
 
@@ -206,7 +206,7 @@ type Error struct {
 	// change_refused: the invalid change. It is omitted if the request was rejected as a whole.
 	Change *confchange.Change `json:"change,omitempty"`
 
-	// RequestID equals the response's X-Request-Id header. Older nodes omit it.
+	// RequestID equals the response's X-Request-Id header. It may be absent.
 	RequestID string `json:"request_id,omitempty"`
 }
 
@@ -299,11 +299,11 @@ type Status struct {
 	Upstream           raft.NodeID `json:"upstream,omitempty"` // on a read-only peer: the node that it replicates from
 	StateHash          uint64      `json:"state_hash"`         // hash of the state at Applied; equal on all nodes at the same index
 	// StateHashHex is StateHash as 16 hexadecimal digits, for JSON parsers such as JavaScript's and jq's that round
-	// numbers above 2^53. Older nodes omit it.
+	// numbers above 2^53. It may be absent.
 	StateHashHex string `json:"state_hash_hex,omitempty"`
 	Sessions     int    `json:"sessions"` // number of open sessions
 	// Level is the version of the rules by which the cluster applies entries, and LatestLevel is the highest version
-	// that this node supports. The leader raises Level once all members support a higher one. Older nodes omit both.
+	// that this node supports. The leader raises Level once all members support a higher one. Both may be absent.
 	Level       uint64 `json:"level,omitempty"`
 	LatestLevel uint64 `json:"latest_level,omitempty"`
 	Standing

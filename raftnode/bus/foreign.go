@@ -14,8 +14,7 @@ import (
 	"coup/raftnode/raft"
 )
 
-// keyCluster is the metadata key for the sender's cluster ID. Older versions, and nodes that do not know their cluster
-// ID yet, omit it.
+// keyCluster is the metadata key for the sender's cluster ID. A node that knows no cluster ID omits it.
 const keyCluster = "coup-cluster"
 
 // foreignFor is how long a node of another cluster is remembered after the last contact.

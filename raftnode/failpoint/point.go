@@ -30,8 +30,8 @@ const (
 	Fsync         Event = "fsync"          // the node is about to sync unsynced data
 )
 
-// Events returns all events.
-func Events() []Event {
+// allEvents returns all events.
+func allEvents() []Event {
 	return []Event{Led, JointEntered, JointAcknowledged, JointLeft, SnapshotBegun, Fsync}
 }
 
@@ -45,8 +45,8 @@ func validatePoint(t Point) error {
 	switch {
 	case t.Event == "" && t != Point{}:
 		return errors.New("event: is required")
-	case t.Event != "" && !slices.Contains(Events(), t.Event):
-		return fmt.Errorf("event: unknown event %q; use one of %s", t.Event, strings.Join(Events(), ", "))
+	case t.Event != "" && !slices.Contains(allEvents(), t.Event):
+		return fmt.Errorf("event: unknown event %q; use one of %s", t.Event, strings.Join(allEvents(), ", "))
 	case t.Nth < 0:
 		return errors.New("nth: must not be negative")
 	case t.Hold < 0 || t.Hold > mostHold:

@@ -66,7 +66,7 @@ var reign = []struct {
 // Catches a failpoint that triggers on the wrong event, misses its own event, does not hold the node, holds it too
 // long, or triggers twice.
 func TestTrapsSpringAtTheirEvents(t *testing.T) {
-	for _, event := range Events() {
+	for _, event := range allEvents() {
 		t.Run(event, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				points := NewPoints()

@@ -8,8 +8,8 @@ import (
 )
 
 // ownerList is the name prefix of the hidden single-item lists that store each session's owner, in a format that the
-// server defines. Clients cannot name these lists, because the prefix is not valid UTF-8. Using lists keeps tables and
-// snapshots compatible with older versions.
+// server defines. Clients cannot name these lists, because the prefix is not valid UTF-8. Lists need no new format for
+// tables and snapshots.
 const ownerList = "\xff"
 
 // Own returns the command that sets a session's owner. It uses a sequence number that no client reaches.

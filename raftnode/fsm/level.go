@@ -9,7 +9,7 @@ import (
 // entry, a Raise, which the leader proposes once every member supports the new level. Until then, the leader proposes
 // no command that requires it.
 const (
-	// FirstLevel has the rules of the versions that predate levels.
+	// FirstLevel has the rules that apply until the log sets a level.
 	FirstLevel = 1
 	// SessionsStay adds transactions, and stops evicting sessions to make room for others.
 	SessionsStay = 2

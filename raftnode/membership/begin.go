@@ -175,7 +175,7 @@ func (n *Node) number(answers map[raft.NodeID]api.Standing) (cluster uint64, not
 			return said.Cluster, true
 		}
 		if said.Cluster == 0 {
-			cluster = 0 // one founder runs an older version that does not support cluster IDs
+			cluster = 0 // one founder does not support cluster IDs
 		}
 	}
 	return cluster, n.o.ID == n.o.Founders[0]

@@ -31,7 +31,7 @@ func (s *Server) touchSession(_ http.ResponseWriter, r *http.Request) (any, *api
 }
 
 // touchSessions keeps many sessions alive with one log entry. Until all members support such entries, it responds with
-// no_route as an older node would, and the client falls back to one request per session.
+// no_route, as if it lacked the route, and the client falls back to one request per session.
 func (s *Server) touchSessions(w http.ResponseWriter, r *http.Request) (any, *api.Error) {
 	var body api.TouchRequest
 	if refusal := s.decode(w, r, &body); refusal != nil {

@@ -6,7 +6,7 @@ import (
 )
 
 // CheckNodeID validates the ID of a new node, and returns a one-line error for the user. Decoding accepts more IDs,
-// because older versions did not enforce these rules.
+// because stored configurations may break these rules.
 func CheckNodeID(id string) error {
 	if id == "" || len(id) > MaxNodeID || strings.ContainsFunc(id, func(r rune) bool {
 		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '_' || r == '.')

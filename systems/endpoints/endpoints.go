@@ -38,6 +38,8 @@ type Environment struct {
 
 	// Resolve returns the IP addresses of a host. Nil means the machine's resolver.
 	Resolve func(ctx context.Context, host string) ([]string, error)
+	// ConvertFile, if not nil, gets the text of the system file before it is decoded.
+	ConvertFile func([]byte) []byte
 	// Warnf, if not nil, gets problems that do not affect the verdict.
 	Warnf func(format string, args ...any)
 
@@ -136,7 +138,7 @@ func (e *Environment) System(path string) (_ *System, err error) {
 			return nil, err
 		}
 	}
-	access := file.EndpointAccess{Endpoints: to, Name: e.parsed[0].Scheme, Describe: s.describe}
+	access := file.EndpointAccess{Endpoints: to, Name: e.parsed[0].Scheme, Describe: s.describe, Convert: e.ConvertFile}
 	if s.protocol != nil {
 		access.Name, access.Workloads = s.protocol.name, s.protocol.workloads
 	}

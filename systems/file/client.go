@@ -81,7 +81,7 @@ type response struct {
 	Knows []history.F `json:"knows"`
 	// Concurrent, in the response to hello, is true if the process can serve several clients at once.
 	Concurrent any `json:"concurrent"`
-	// Client is that of the request. It is not decoded, because older programs may use the name for something else.
+	// Client is that of the request. It is not decoded, because a program may use the name for something else.
 	Client json.RawMessage `json:"client"`
 }
 

@@ -157,33 +157,12 @@ func (s *System) KnownFailures() []checker.KnownFailure {
 func Is(name string) bool { return strings.EqualFold(filepath.Ext(name), ".toml") }
 
 // Read reads a system file. An error is a single line.
-func Read(path string) (*System, error) { return read(path, cluster.Attachment{}) }
+func Read(path string) (*System, error) { return ReadAttached(path, cluster.Attachment{}, nil) }
 
-// ReadFor reads the file of a system that is already running in the given containers. The file need not describe how to
-// start a node.
-func ReadFor(path string, containers []string) (*System, error) {
-	return read(path, cluster.Attachment{Containers: containers})
-}
-
-// ReadAttached is like [ReadFor], for containers or pods.
-func ReadAttached(path string, to cluster.Attachment) (*System, error) { return read(path, to) }
-
-// ReadConverted is like [ReadFor], but passes the text of each file through convert. containers may be empty.
-func ReadConverted(path string, containers []string, convert func([]byte) []byte) (*System, error) {
-	s := newSystem(cluster.Attachment{Containers: containers})
-	s.convert = convert
-	return s.load(path)
-}
-
-func newSystem(to cluster.Attachment) *System {
-	return &System{to: to, made: map[string]string{}, admins: &adminPrograms{idle: map[*program]*time.Timer{}},
-		transport:   &transport{},
-		description: description{Peer: "{id}={address}", Separator: ","}}
-}
-
-func read(path string, to cluster.Attachment) (*System, error) { return newSystem(to).load(path) }
-
-func (s *System) load(path string) (*System, error) {
+// ReadAttached is like [Read]. If to names containers or pods, the system is already running there, and its file need
+// not describe how to start a node. convert, unless nil, gets the text of each file, including that of an upgrade.
+func ReadAttached(path string, to cluster.Attachment, convert func([]byte) []byte) (*System, error) {
+	s := newSystem(to, convert)
 	if err := s.decode(path); err != nil {
 		return nil, err
 	}
@@ -191,6 +170,12 @@ func (s *System) load(path string) (*System, error) {
 		return nil, err
 	}
 	return s, nil
+}
+
+func newSystem(to cluster.Attachment, convert func([]byte) []byte) *System {
+	return &System{to: to, made: map[string]string{}, admins: &adminPrograms{idle: map[*program]*time.Timer{}},
+		transport: &transport{}, convert: convert,
+		description: description{Peer: "{id}={address}", Separator: ","}}
 }
 
 // complete interprets and validates the description that was read from path.

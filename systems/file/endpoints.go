@@ -47,12 +47,13 @@ type EndpointAccess struct {
 	Name      string                      // of a system without a file
 	Workloads []string                    // the default for a file without a client program
 	Describe  func(node string) *Endpoint // returns the current details of a node
+	Convert   func([]byte) []byte         // as for ReadAttached
 }
 
 // ReadForEndpoints reads the file of a system that coup reaches only as a client. The file need not name a client
 // program, and an empty path stands for an empty file.
 func ReadForEndpoints(path string, access EndpointAccess) (*System, error) {
-	s := newSystem(cluster.Attachment{Endpoints: access.Endpoints})
+	s := newSystem(cluster.Attachment{Endpoints: access.Endpoints}, access.Convert)
 	s.endpoint = access.Describe
 	workloads := s.description.Workloads
 	s.description.Workloads = nil

@@ -30,7 +30,7 @@ type System struct {
 	failover     time.Duration
 	stop         cluster.Stop        // parsed from description.Stop
 	ready        time.Duration       // parsed from description.Ready
-	convert      func([]byte) []byte // see ReadConverted; may be nil
+	convert      func([]byte) []byte // see ReadAttached; may be nil
 	built        string              // ID of the image built from Build
 	content      string              // digest of the input of Build or Compose
 	buildLog     *buildlog.Log       // nil until something is built

@@ -171,7 +171,7 @@ func (s *System) Upgrade(ctx context.Context, to string) (cluster.Program, error
 	next, given := s, to
 	if Is(to) {
 		var err error
-		if next, err = Read(to); err != nil {
+		if next, err = ReadAttached(to, cluster.Attachment{}, s.convert); err != nil {
 			return cluster.Program{}, err
 		}
 		if given = ""; s.bare {

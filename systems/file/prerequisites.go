@@ -13,14 +13,14 @@ import (
 	"coup/internal/plaintext"
 )
 
-// MissingError reports programs or Python modules that a system needs and that are not installed.
-type MissingError struct {
+// missingError reports programs or Python modules that a system needs and that are not installed.
+type missingError struct {
 	System   string
 	Missing  []string // the programs, files and modules
 	Packages []string // the Debian packages that provide them, as far as they are known
 }
 
-func (e *MissingError) Error() string {
+func (e *missingError) Error() string {
 	text := fmt.Sprintf("%s needs %s, which this machine lacks", e.System, strings.Join(e.Missing, ", "))
 	if len(e.Packages) > 0 {
 		text += "; on Debian or Ubuntu, run: apt-get install " + strings.Join(e.Packages, " ")
@@ -28,7 +28,7 @@ func (e *MissingError) Error() string {
 	return text
 }
 
-func (e *MissingError) add(missing string, packages ...string) {
+func (e *missingError) add(missing string, packages ...string) {
 	if !slices.Contains(e.Missing, missing) {
 		e.Missing = append(e.Missing, missing)
 	}
@@ -39,11 +39,11 @@ func (e *MissingError) add(missing string, packages ...string) {
 	}
 }
 
-// Missing returns a [*MissingError] that lists everything the system needs and this machine lacks, or nil. It checks
+// Missing returns a [*missingError] that lists everything the system needs and this machine lacks, or nil. It checks
 // the client's needs, and the nodes' needs if local is true, that is, if they would not run from an image. It starts
 // neither a node nor the client.
 func (s *System) Missing(ctx context.Context, local bool) error {
-	e := &MissingError{System: s.Name()}
+	e := &missingError{System: s.Name()}
 	switch {
 	case !local || s.attached():
 	case s.release != "" && !s.exact():
@@ -103,7 +103,7 @@ var pythonImport = regexp.MustCompile(`(?m)^(?:import|from) (\w+)`)
 // absentModules prints each argument that cannot be imported, without importing any.
 const absentModules = `import importlib.util, sys; print(*(m for m in sys.argv[1:] if not importlib.util.find_spec(m)))`
 
-func (s *System) missingForClient(ctx context.Context, e *MissingError) {
+func (s *System) missingForClient(ctx context.Context, e *missingError) {
 	if s.builtInClient || len(s.Client) < 2 || filepath.Base(s.Client[0]) != "python3" {
 		return
 	}

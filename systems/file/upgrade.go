@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 
+	"coup/cluster"
 	"coup/nemesis"
 )
 
@@ -20,7 +21,7 @@ func (s *System) UpgradeRules(to string) (broken, warnings []string) {
 	if !Is(to) {
 		return nil, nil
 	}
-	next, err := Read(to)
+	next, err := ReadAttached(to, cluster.Attachment{}, s.convert)
 	if err != nil {
 		return nil, nil
 	}

@@ -10,7 +10,7 @@ import (
 
 // ledger is the table that records what the history does not show of an item: its increments and its large values.
 // Each entry commits with its write, so the two agree in every snapshot, even on a replica or after lost commits.
-// Transactions never read it, so it adds no conflicts. Older schemas lack it.
+// Transactions never read it, so it adds no conflicts. A reused schema may lack it.
 const ledger = "item_ledger"
 
 // createLedger returns the statement that creates the ledger. An entry has the amount that was added to the item's

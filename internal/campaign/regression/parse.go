@@ -15,8 +15,8 @@ import (
 // marker begins the lines of the header.
 const marker = "#:"
 
-// Read reads a test. An error names the file and the line.
-func Read(path string) (File, error) {
+// read reads a test. An error names the file and the line.
+func read(path string) (File, error) {
 	text, err := plaintext.ReadConfig(path)
 	if err != nil {
 		return File{}, err
@@ -24,7 +24,7 @@ func Read(path string) (File, error) {
 	if text, err = plaintext.Decode(text); err != nil {
 		return File{}, fmt.Errorf("%s: %w", path, err)
 	}
-	f, err := Parse(string(text))
+	f, err := parse(string(text))
 	if err != nil {
 		return File{}, fmt.Errorf("%s: %w", path, err)
 	}
@@ -32,8 +32,8 @@ func Read(path string) (File, error) {
 	return f, nil
 }
 
-// Parse parses the text of a test. The header is optional, and a comment in the first line is the title.
-func Parse(text string) (f File, err error) {
+// parse parses the text of a test. The header is optional, and a comment in the first line is the title.
+func parse(text string) (f File, err error) {
 	var keys []string
 	for i, line := range strings.Split(text, "\n") {
 		line = strings.TrimSpace(line)

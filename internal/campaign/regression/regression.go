@@ -66,7 +66,7 @@ func Selected(faults string) (*File, error) {
 	if _, err := os.Stat(path); err != nil || !strings.EqualFold(strings.TrimSpace(name), nemesis.ScriptFault) {
 		return nil, nil // if it is a mistake, the parser of faults reports it
 	}
-	f, err := Read(path)
+	f, err := read(path)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func List(dir string) (files []File, err error) {
 		if strings.ContainsAny(entry.Name(), ",:") {
 			return nil, fmt.Errorf("%s: rename it, because commas and colons have a meaning in a list of faults", path)
 		}
-		f, err := Read(path)
+		f, err := read(path)
 		if err != nil {
 			return nil, err
 		}

@@ -24,7 +24,7 @@ wait 1s
 `
 
 func TestAFileIsReadAsItWasWritten(t *testing.T) {
-	f, err := Parse(version1)
+	f, err := parse(version1)
 	require.NoError(t, err)
 	require.Equal(t, version1, f.String())
 	require.Equal(t, runner.Regression{Title: "A write was lost", Signature: "lost write", Failed: 4, Tries: 5,
@@ -49,7 +49,7 @@ func TestTheSettingsRecreateARun(t *testing.T) {
 	o.Bursts, o.LoseUnsynced, o.Sessions = false, false, true
 	o.Rate, o.Concurrency, o.Keys, o.OpTimeout = 60, 4, 2, time.Second
 	o.Workload, o.Mix, o.Reads, o.Consistency = "registers", runner.BasicMix, "lease", "linearizable"
-	f, err := Parse(File{Settings: SettingsOf(o, crash), Script: crash}.String())
+	f, err := parse(File{Settings: SettingsOf(o, crash), Script: crash}.String())
 	require.NoError(t, err)
 	again := runner.Defaults()
 	again.Environment, again.Seed = o.Environment, o.Seed
@@ -76,7 +76,7 @@ func TestAMistakeIsReportedWithItsLine(t *testing.T) {
 		version + "#: settings --accept-risk=delete": "line 2: a script cannot set --accept-risk",
 		version + "\ncrsh all":                       `line 3: there is no step "crsh"`,
 	} {
-		_, err := Parse(text + "\ncrash all\n")
+		_, err := parse(text + "\ncrash all\n")
 		require.ErrorContains(t, err, message, text)
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"coup/internal/judge/age"
 	"coup/internal/judge/failure"
 	"coup/internal/plaintext"
+	"coup/internal/results/migrate"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
@@ -90,16 +91,16 @@ func Load(dir string) (*Recording, error) {
 }
 
 // Failures returns the distinct failures of the run in dir. It checks the run again if it was killed, or if its verdict
-// comes from a release that did not group failures.
+// lacks them.
 func Failures(ctx context.Context, dir string) ([]checker.Failure, error) {
 	verdict, err := rundir.LoadVerdict(dir)
-	failed := verdict.Verdict == record.Violation || verdict.Verdict == record.Unavailable
-	if err == nil && (!failed || len(verdict.DistinctFailures) > 0) {
+	lacking := migrate.LacksFailures(verdict)
+	if err == nil && !lacking {
 		updateSignatures(dir, verdict)
 		return verdict.DistinctFailures, nil
 	}
 	again, err := judge.Diagnose(ctx, dir)
-	if failed && len(again.DistinctFailures) == 0 { // the history is gone, or only a Go test has the model for it
+	if lacking && len(again.DistinctFailures) == 0 { // the history is gone, or only a Go test has the model for it
 		return judge.RecordedFailures(dir, verdict.Reasons), nil
 	}
 	return again.DistinctFailures, err

@@ -31,8 +31,8 @@ type Options struct {
 	Dir       string // for logs
 }
 
-// A Start starts a cluster in some environment.
-type Start = func(context.Context, cluster.Options) (cluster.Cluster, error)
+// A startFunc starts a cluster in some environment.
+type startFunc = func(context.Context, cluster.Options) (cluster.Cluster, error)
 
 // A measurement is the result of one phase.
 type measurement struct {
@@ -53,7 +53,7 @@ const (
 
 // measureCluster measures the throughput and latency of a cluster without faults: first writes to distinct keys, each
 // synced to disk, then linearizable reads of those keys. It removes the cluster even if it fails.
-func measureCluster(ctx context.Context, o Options, start Start,
+func measureCluster(ctx context.Context, o Options, start startFunc,
 	observer runner.Observer) (measured []measurement, err error) {
 	name := runner.ResourceName("bench", time.Now())
 	begun := time.Now()

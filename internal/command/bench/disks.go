@@ -22,7 +22,7 @@ type diskRates struct {
 }
 
 // compareDisks measures a single node on each kind of disk in turn. It ignores o.Nodes, o.ValueSize and o.Dir.
-func compareDisks(ctx context.Context, o Options, start Start, observer runner.Observer) (rates diskRates, err error) {
+func compareDisks(ctx context.Context, o Options, start startFunc, observer runner.Observer) (rates diskRates, err error) {
 	o.Nodes, o.ValueSize = 1, 0
 	powerLoss := func(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
 		o.PlainDisks = false
@@ -40,7 +40,7 @@ func compareDisks(ctx context.Context, o Options, start Start, observer runner.O
 	}
 	for range diskRounds {
 		for _, disk := range []struct {
-			start Start
+			start startFunc
 			rate  *float64
 		}{{start, &rates.Plain}, {powerLoss, &rates.PowerLoss}, {watched, &rates.Watched}} {
 			n, err := countWrites(ctx, o, disk.start, observer)
@@ -54,7 +54,7 @@ func compareDisks(ctx context.Context, o Options, start Start, observer runner.O
 }
 
 // countWrites returns how many writes a cluster acknowledges. It keeps the logs only if the measurement fails.
-func countWrites(ctx context.Context, o Options, start Start, observer runner.Observer) (n int, err error) {
+func countWrites(ctx context.Context, o Options, start startFunc, observer runner.Observer) (n int, err error) {
 	if o.Dir, err = os.MkdirTemp("", "coup-bench-"); err != nil {
 		return 0, err
 	}

@@ -15,8 +15,8 @@ import (
 	"coup/systems/inprocess"
 )
 
-// Overhead is coup's own overhead in a run, measured against a system under test that takes almost no time.
-type Overhead struct {
+// overheadCost is coup's own overhead in a run, measured against a system under test that takes almost no time.
+type overheadCost struct {
 	Ops       int
 	Took      time.Duration // time until all operations were recorded and checked live
 	Processor time.Duration // CPU time used during Took
@@ -27,7 +27,7 @@ type Overhead struct {
 // measureOverhead measures how many operations coup can record and check. It performs an ordinary run whose only node
 // is a set of registers in this process.
 func measureOverhead(ctx context.Context, duration time.Duration, clients int,
-	observer runner.Observer) (cost Overhead, err error) {
+	observer runner.Observer) (cost overheadCost, err error) {
 	o := runner.Defaults()
 	o.Name, o.Environment, o.System, o.Nodes, o.Seed = "bench", inprocess.Name, inprocess.Name, 1, 1
 	o.Duration, o.Concurrency, o.Keys = duration, clients, 2*clients
@@ -61,7 +61,7 @@ type stopwatch struct {
 	runner.Observer
 	begun time.Time
 	cpu   time.Duration
-	cost  Overhead
+	cost  overheadCost
 }
 
 // Step implements Observer.

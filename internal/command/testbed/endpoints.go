@@ -60,7 +60,8 @@ func (b *Testbed) SystemAtEndpoints(name string, containers ...string) (*endpoin
 }
 
 // findSystemAtEndpoints is SystemAtEndpoints for FindSystem.
-func (b *Testbed) findSystemAtEndpoints(name string, containers []string) (systems.System, error) {
+func (b *Testbed) findSystemAtEndpoints(name string, containers []string, convert conversion) (systems.System, error) {
+	b.Endpoints.ConvertFile = convert
 	s, err := b.SystemAtEndpoints(name, containers...)
 	if err != nil {
 		return nil, err

@@ -55,7 +55,7 @@ func (b *Testbed) UsePods(recorded *cluster.Pods) {
 }
 
 // findSystemInPods returns the system that --system names, attached to the selected pods.
-func (b *Testbed) findSystemInPods(name string, containers []string) (systems.System, error) {
+func (b *Testbed) findSystemInPods(name string, containers []string, convert conversion) (systems.System, error) {
 	b.UsePods(nil)
 	if len(containers)+len(b.Machines.Names) > 0 || b.Containers.DiskHelper {
 		return nil, errors.New("pods cannot be combined with --containers, --hosts or --disk-helper")
@@ -68,7 +68,7 @@ func (b *Testbed) findSystemInPods(name string, containers []string) (systems.Sy
 	var s systems.System
 	switch {
 	case path != "":
-		s, err = file.ReadAttached(path, to)
+		s, err = file.ReadAttached(path, to, convert)
 	case b.Pods.Pods.Service != "":
 		return nil, errors.New("only the client program of a system file can use --service")
 	case b.Own != nil && name == b.Own.Name():

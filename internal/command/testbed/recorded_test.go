@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"coup/systems/file"
 )
 
 // Catches a stored run that replays only after the user has edited its system file.
@@ -25,4 +27,34 @@ func TestOnlyTheSystemOfAStoredRunMayHaveFormerKeys(t *testing.T) {
 		_, err = new(Testbed).FindSystem(path)
 		require.ErrorContains(t, err, "there is no key start_timeout")
 	}
+}
+
+func TestFormerKeysAreConvertedWhereverTheNodesRun(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "store.toml")
+	text := "start = ['sh']\nport = 5000\nclient = ['sh']\nstart_timeout = '3m'"
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
+	var atEndpoints, inPods Testbed
+	atEndpoints.Endpoints.Writers = []string{"http://127.0.0.1:5000"}
+	inPods.Pods.Pods.Labels = "app=store"
+	for name, on := range map[string]*Testbed{"endpoints": &atEndpoints, "pods": &inPods} {
+		s, err := on.FindRecordedSystem(path)
+		require.NoError(t, err, name)
+		require.NotNil(t, s.Traits().Attached, name)
+		_, err = on.FindSystem(path)
+		require.ErrorContains(t, err, "there is no key start_timeout", name)
+	}
+}
+
+func TestTheUpgradeOfAStoredRunMayHaveFormerKeys(t *testing.T) {
+	dir := t.TempDir()
+	const text = "start = ['sh']\nport = 5000\nclient = ['sh']\n"
+	first, next := filepath.Join(dir, "first.toml"), filepath.Join(dir, "next.toml")
+	require.NoError(t, os.WriteFile(first, []byte(text), 0o644))
+	require.NoError(t, os.WriteFile(next, []byte(text+"start_timeout = '3m'\nbroken = ['corrupt']"), 0o644))
+	s, err := new(Testbed).FindRecordedSystem(first)
+	require.NoError(t, err)
+	_, err = s.(*file.System).Upgrade(t.Context(), next)
+	require.NoError(t, err)
+	broken, _ := s.(*file.System).UpgradeRules(next)
+	require.Equal(t, []string{"corrupt"}, broken)
 }

@@ -28,11 +28,23 @@ func (b *Testbed) OwnName() string {
 
 // FindSystem returns the system that --system names. If containers are given, it attaches to them as the nodes.
 func (b *Testbed) FindSystem(name string, containers ...string) (systems.System, error) {
+	return b.findSystem(name, containers, nil)
+}
+
+// FindRecordedSystem is like FindSystem, for the system of a stored run, whose file passes through the migrations.
+func (b *Testbed) FindRecordedSystem(name string, containers ...string) (systems.System, error) {
+	return b.findSystem(name, containers, migrate.SystemFile)
+}
+
+// A conversion changes the text of a system file before it is decoded. It may be nil.
+type conversion = func([]byte) []byte
+
+func (b *Testbed) findSystem(name string, containers []string, convert conversion) (systems.System, error) {
 	if b.Endpoints.Given() {
-		return b.findSystemAtEndpoints(name, containers)
+		return b.findSystemAtEndpoints(name, containers, convert)
 	}
 	if b.NamesPods() {
-		return b.findSystemInPods(name, containers)
+		return b.findSystemInPods(name, containers, convert)
 	}
 	if len(containers) > 0 {
 		path, err := builtin.File(name)
@@ -40,7 +52,7 @@ func (b *Testbed) FindSystem(name string, containers ...string) (systems.System,
 			return nil, err
 		}
 		if path != "" {
-			return file.ReadFor(path, containers)
+			return file.ReadAttached(path, cluster.Attachment{Containers: containers}, convert)
 		}
 		s, err := b.FindSystem(name)
 		if err != nil {
@@ -51,15 +63,10 @@ func (b *Testbed) FindSystem(name string, containers ...string) (systems.System,
 	if b.Own != nil && name == b.Own.Name() {
 		return b.Own, nil
 	}
-	return builtin.Find(name)
-}
-
-// FindRecordedSystem is like FindSystem, for the system of a stored run, whose file may have former keys.
-func (b *Testbed) FindRecordedSystem(name string, containers ...string) (systems.System, error) {
-	if !file.Is(name) || b.Endpoints.Given() || b.NamesPods() {
-		return b.FindSystem(name, containers...)
+	if file.Is(name) && convert != nil {
+		return file.ReadAttached(name, cluster.Attachment{}, convert)
 	}
-	return file.ReadConverted(name, containers, migrate.SystemFile)
+	return builtin.Find(name)
 }
 
 // CheckOwnWorkload rejects a user's workload on a system that comes with coup. Such a system knows workloads by name,

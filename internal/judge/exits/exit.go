@@ -134,7 +134,7 @@ func (j judge) faultDuring(e *exit, began time.Duration) string {
 		switch {
 		case f.Attempt == record.Skipped:
 		case f.Begun > e.At:
-			if awaited && f.Begun < e.At+cmp.Or(j.ParentRestartTime, cluster.ParentRestartTime) {
+			if awaited && f.Begun < e.At+j.ParentRestartTime {
 				return f.Name
 			}
 		case target && f.Begun > began && f.From <= e.At:

@@ -225,7 +225,7 @@ func TestALaterFaultMayPreventARestartForAsLongAsTheRunWaited(t *testing.T) {
 		return serving().exits(9, "", record.Exit{Status: cleanExit}).kill(100).serves(110).
 			with(func(s *story) { s.rules.Start, s.rules.ParentRestartTime = seconds(300), seconds(waited) })
 	}
-	stories{"inconclusive": {"five minutes": stopped(300)}, "exit": {"an older record": stopped(0)}}.check(t)
+	stories{"inconclusive": {"five minutes": stopped(300)}, "exit": {"one minute": stopped(60)}}.check(t)
 }
 
 // Catches a crash that is mistaken for the exit that a fault was meant to cause, and an exit that is still excused

@@ -38,8 +38,7 @@ type Rules struct {
 	// QuorumLossExit is cluster.Traits.QuorumLossExit. Members are the nodes that make up a quorum.
 	QuorumLossExit string   `json:"quorum_loss_exit,omitempty"`
 	Members        []string `json:"members,omitempty"`
-	// ParentRestartTime is how long the run waited for a parent to restart its server. Zero means
-	// cluster.ParentRestartTime, whatever Start is.
+	// ParentRestartTime is how long the run waited for a parent to restart its server.
 	ParentRestartTime time.Duration `json:"parent_restart_ns,omitempty"`
 	// UnseenSenders means that coup cannot see which process has sent a signal, as in containers.
 	UnseenSenders bool `json:"unseen_senders,omitempty"`

@@ -210,8 +210,8 @@ func At(dir string) Run {
 		gave := slices.IndexFunc(checked.Reasons, func(why record.Reason) bool { return why.Verdict == checked.Verdict })
 		r.Why = checked.Reasons[max(gave, 0)].Text
 	}
-	if checked.DistinctFailures == nil && !r.series {
-		checked.DistinctFailures = judge.RecordedFailures(dir, checked.Reasons) // the verdict has only reasons
+	if migrate.LacksFailures(checked.Report) && !r.series {
+		checked.DistinctFailures = judge.RecordedFailures(dir, checked.Reasons)
 	}
 	r.setFailures(checked.DistinctFailures)
 	r.Gap = checked.Stats.Gap.Length()

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"coup/checker"
 	"coup/checker/record"
@@ -95,6 +96,14 @@ func DecodeVerdict(path string, text []byte, into any) error {
 	return decodeRunFile(path, text, into, Run.convertVerdict)
 }
 
+// LacksFailures reports whether a verdict was stored before its symptoms were grouped into failures. That cannot be
+// converted here, because it takes the judge.
+func LacksFailures(verdict checker.Report) bool {
+	return len(verdict.DistinctFailures) == 0 && slices.ContainsFunc(verdict.Reasons, func(r record.Reason) bool {
+		return r.Verdict == record.Violation || r.Verdict == record.Unavailable
+	})
+}
+
 func decodeRunFile(path string, text []byte, into any, convert func(Run, *runFile)) error {
 	var header struct {
 		Schema  int `json:"schema"`
@@ -133,6 +142,7 @@ func (r Run) convertInfo(f *runFile) {
 	for _, key := range []string{"plan", "check", "scope", "added_scope", "window", "image_failures", "image_suspects"} {
 		r.renameFaultsIn(f, key)
 	}
+	convertField(f, "check", func(check *jsonObject) { addParentRestartTime(*check) })
 	convertField(f, "recipe", func(recipe *map[string]any) {
 		if name, named := (*recipe)["name"].(string); named {
 			(*recipe)["name"] = currentFaultName(name)
@@ -159,6 +169,14 @@ func (r Run) convertInfo(f *runFile) {
 			}
 		}
 	})
+}
+
+// addParentRestartTime completes the rules for exits in an object, which may be nil. A run that did not store how long
+// it waited for a parent to restart its server had a fixed limit.
+func addParentRestartTime(parent jsonObject) {
+	if rules := valueAt[jsonObject](parent, "processes"); rules != nil && rules["parent_restart_ns"] == nil {
+		rules["parent_restart_ns"] = time.Minute
+	}
 }
 
 // withLoads adds the missing loads to the schedule in a run's options. It leaves damaged options as they are, because

@@ -1,9 +1,11 @@
 package migrate
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -66,5 +68,24 @@ func TestALaterOrDamagedRunFileIsAnError(t *testing.T) {
 	} {
 		require.ErrorContains(t, DecodeRunInfo("file.json", []byte(text), new(checker.Report)), want)
 		require.ErrorContains(t, DecodeVerdict("file.json", []byte(text), new(checker.Report)), want)
+	}
+}
+
+func TestARunThatStoredNoTimeForAParentsRestartWaitedAMinute(t *testing.T) {
+	type checked struct {
+		Processes struct {
+			Waited time.Duration `json:"parent_restart_ns"`
+		}
+	}
+	for rules, want := range map[string]time.Duration{`{"start_ns":9}`: time.Minute, `{"parent_restart_ns":7}`: 7} {
+		var run struct{ Check checked }
+		text := `{"schema":1,"record_version":2,"check":{"processes":` + rules + `}}`
+		require.NoError(t, DecodeRunInfo(filepath.Join(t.TempDir(), "run.json"), []byte(text), &run))
+		require.Equal(t, want, run.Check.Processes.Waited)
+
+		var soak struct{ Ended checked }
+		text = `{"schema":2,"ended":{"processes":` + rules + `}}`
+		require.NoError(t, json.Unmarshal([]byte(text), SoakRecords().Into(&soak)))
+		require.Equal(t, want, soak.Ended.Processes.Waited)
 	}
 }

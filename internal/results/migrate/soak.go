@@ -24,6 +24,8 @@ func SoakRecords() Format {
 			addSoakGaps(line)
 		}
 		respell(line, system)
+		addParentRestartTime(valueAt[jsonObject](line, "begun", "info", "check"))
+		addParentRestartTime(valueAt[jsonObject](line, "ended"))
 		addSoakAnomalies(valueAt[jsonObject](line, "window", "report"), nodes)
 		addSoakAnomalies(valueAt[jsonObject](line, "ended"), nodes)
 		return nil

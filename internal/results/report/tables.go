@@ -32,7 +32,7 @@ func Operations(s stats.Stats) [][]string {
 // Faults returns the table of fault types, with the operations that succeeded while each was active and the time that
 // clients took to recover.
 func Faults(r checker.Report) [][]string {
-	kinds := slices.DeleteFunc(slices.Clone(Kinds(r.Coverage.Rows)), func(f history.F) bool {
+	kinds := slices.DeleteFunc(slices.Clone(operationTypes(r.Coverage.Rows)), func(f history.F) bool {
 		return r.Scope != nil && !slices.Contains(r.Scope.Operations, f) &&
 			!slices.ContainsFunc(r.Stats.Ops, func(s stats.OpStats) bool { return s.F == f && s.Invoked > 0 })
 	})
@@ -70,8 +70,8 @@ func attempts(c checker.FaultCount) int {
 	return max(c.Planned, c.Installed+c.Skipped+c.Indeterminate+c.Missed)
 }
 
-// Kinds returns the operation types that the rows count.
-func Kinds(rows []progress.CoverageRow) []history.F {
+// operationTypes returns the operation types that the rows count.
+func operationTypes(rows []progress.CoverageRow) []history.F {
 	var all progress.CoverageRow
 	for _, row := range rows {
 		all.Add(row)

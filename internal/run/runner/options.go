@@ -67,7 +67,7 @@ type Options struct {
 	// FullRate replaces Rate while a fault asks for load, if clients work lightly otherwise. 0 means Rate.
 	FullRate float64 `json:"full_rate,omitempty"`
 	// Named holds the Faults that the user has named, as opposed to those that a group has selected.
-	Named []string `json:"-"`
+	Named []string `json:"named,omitempty"`
 	// Required names the faults that an adaptive run must test. It injects the other Faults as time allows.
 	Required []string `json:"required,omitempty"`
 	// EssentialsFrom is the Duration from which an adaptive run must also test the essential faults. 0 means never.

@@ -35,7 +35,7 @@ type Configuration struct {
 	// Addresses are the network addresses of members. Only the driver reads them.
 	Addresses map[NodeID]string `json:"addresses,omitempty"`
 	// Cluster is the cluster ID, which is chosen at random at bootstrap and never changes. Only the driver reads it. It
-	// is 0 for clusters bootstrapped by an older version.
+	// is 0 if a founder of the cluster did not support cluster IDs.
 	Cluster uint64 `json:"cluster,omitempty"`
 }
 

@@ -89,3 +89,7 @@ func FilesOfBuilds(dir, system, program, build string, changed time.Time) (files
 	}
 	return files
 }
+
+// StoredNames returns the names under which a coverage file or a recorded fault may have a crash point or class. The
+// earliest ones have it in lower case, which cannot be converted before the point is seen again.
+func StoredNames(point string) [2]string { return [2]string{point, strings.ToLower(point)} }

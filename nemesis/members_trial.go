@@ -320,8 +320,8 @@ func (t *trial) tryRemoval(ctx context.Context) bool {
 	return true
 }
 
-// observeRemoval tries to add the removed spare node again with its data, and describes the result. The removal explains
-// a failure only if the node had already exited or closed before that attempt.
+// observeRemoval tries to add the removed spare node again with its data, and describes the result. The removal
+// explains a failure only if the node had already exited or closed before that attempt.
 func (t *trial) observeRemoval(ctx context.Context) (result RemovalResult, detail string) {
 	silent := !t.spareResponds(ctx)
 	if _, exited := t.spareExit(); exited {

@@ -22,7 +22,8 @@ type diskRates struct {
 }
 
 // compareDisks measures a single node on each kind of disk in turn. It ignores o.Nodes, o.ValueSize and o.Dir.
-func compareDisks(ctx context.Context, o Options, start startFunc, observer runner.Observer) (rates diskRates, err error) {
+func compareDisks(ctx context.Context, o Options, start startFunc,
+	observer runner.Observer) (rates diskRates, err error) {
 	o.Nodes, o.ValueSize = 1, 0
 	powerLoss := func(ctx context.Context, o cluster.Options) (cluster.Cluster, error) {
 		o.PlainDisks = false

@@ -20,7 +20,8 @@ const otherFlags = "Other flags"
 
 // flagGroups divides the flags of the commands that start a run. A command shows those that it has.
 var flagGroups = []flagGroup{
-	{"Common flags", []string{"system", "nodes", "duration", "faults", "workload", "env", "workers", "dry-run"}},
+	{"Common flags", []string{"system", "nodes", "duration", "faults", "workload", "env", "workers", "dry-run",
+		"resume"}},
 	{"After a failure", []string{"keep-going", "known", "minimize", "stop-at-violation"}},
 	{"Faults", []string{"faults-file", "lose-unsynced", "upgrade-to", "warm-up", "overtime", "interval", "window",
 		"overlap", "recipe"}},
@@ -53,11 +54,11 @@ func (g flagGroup) flags(cmd *cobra.Command) *pflag.FlagSet {
 	return set
 }
 
-// briefGroups is the number of flagGroups that `coup run --help` shows.
+// briefGroups is the number of flagGroups that --help shows.
 const briefGroups = 2
 
-// groupFlags makes the help of cmd show its flags in groups, followed by the list of workloads. `coup run` has so many
-// flags that --help shows only the first groups, and `coup help run` shows everything.
+// groupFlags makes the help of cmd show its flags in groups, followed by the list of workloads. There are so many flags
+// that --help shows only the first groups, and `coup help COMMAND` shows everything.
 func groupFlags(cmd *cobra.Command) {
 	cmd.SetUsageFunc(func(cmd *cobra.Command) error {
 		var text strings.Builder
@@ -67,9 +68,10 @@ func groupFlags(cmd *cobra.Command) {
 		}
 		groups := flagGroups
 		closing := fmt.Sprintf("Workloads:\n%s", workloadsHelp())
-		if cmd.Name() == "run" && cmd.Flags().Changed("help") {
+		if cmd.Flags().Changed("help") {
 			groups = flagGroups[:briefGroups]
-			closing = fmt.Sprintf(`Use "%s help run" for all flags, and for the workloads.`, cmd.Root().DisplayName())
+			closing = fmt.Sprintf(`Use "%s help %s" for all flags, and for the workloads.`, cmd.Root().DisplayName(),
+				cmd.Name())
 		}
 		for _, g := range groups {
 			if set := g.flags(cmd); set.HasFlags() {

@@ -34,7 +34,9 @@ type story struct {
 func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
 
 func fresh() *story {
-	return &story{rules: common, began: -1,
+	rules := common
+	rules.ParentRestartTime = cluster.ParentRestartTime
+	return &story{rules: rules, began: -1,
 		Evidence: record.Evidence{Timeline: record.Timeline{Load: seconds(2), End: seconds(200)}}}
 }
 

@@ -174,7 +174,13 @@ func (r Run) convertInfo(f *runFile) {
 // addParentRestartTime completes the rules for exits in an object, which may be nil. A run that did not store how long
 // it waited for a parent to restart its server had a fixed limit.
 func addParentRestartTime(parent jsonObject) {
-	if rules := valueAt[jsonObject](parent, "processes"); rules != nil && rules["parent_restart_ns"] == nil {
+	if parent == nil || valueAt[any](parent, "processes", "parent_restart_ns") != nil {
+		return
+	}
+	if parent["processes"] == nil {
+		parent["processes"] = jsonObject{}
+	}
+	if rules := valueAt[jsonObject](parent, "processes"); rules != nil { // the reader reports anything else
 		rules["parent_restart_ns"] = time.Minute
 	}
 }

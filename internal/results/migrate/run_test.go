@@ -77,7 +77,9 @@ func TestARunThatStoredNoTimeForAParentsRestartWaitedAMinute(t *testing.T) {
 			Waited time.Duration `json:"parent_restart_ns"`
 		}
 	}
-	for rules, want := range map[string]time.Duration{`{"start_ns":9}`: time.Minute, `{"parent_restart_ns":7}`: 7} {
+	for rules, want := range map[string]time.Duration{
+		`null`: time.Minute, `{"start_ns":9}`: time.Minute, `{"parent_restart_ns":7}`: 7,
+	} {
 		var run struct{ Check checked }
 		text := `{"schema":1,"record_version":2,"check":{"processes":` + rules + `}}`
 		require.NoError(t, DecodeRunInfo(filepath.Join(t.TempDir(), "run.json"), []byte(text), &run))

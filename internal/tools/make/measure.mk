@@ -1,7 +1,7 @@
 # Measurements of how well and how fast coup finds bugs.
 
 .PHONY: benchmark benchmark-triage benchmark-search calibrate track-record etcd-bugs bench bench-checkers \
-  bench-images
+  bench-commands bench-images
 
 # The commit of coup that the benchmark compares against; empty for none.
 BASELINE ?= 04ec85d7
@@ -54,6 +54,10 @@ bench-checkers: build ## measure how long histories take to check, compared with
 	bin/coup bench --checkers --operations 10000000 --write docs/evidence.md
 	bin/coup bench --run --write docs/evidence.md
 	go test ./checker/internal/consistency -run '^$$' -bench Scaling -benchtime 3x
+
+# Takes about ten minutes. COMMANDS=check selects some.
+bench-commands: ## time the commands on inputs of the usual size, and of ten times that size
+	go test ./internal/testing/waits -run '^$$' -bench 'Commands/$(COMMANDS)' -benchtime 1x -timeout 1h
 
 # CASES selects them, e.g. CASES='sqlite ovsdb' FOR=2m FLAGS='--seed 2'; needs root and their packages.
 bench-images: build ## print the figures of ten minutes of crash images per product

@@ -70,6 +70,15 @@ func LearnedRemoval(c cluster.Cluster) RemovalResult {
 	return RemovalResult{}
 }
 
+// KnownRemoval returns a result that spares other clusters of the same software their trial, or nil if there is none.
+func KnownRemoval(c cluster.Cluster) *RemovalResult {
+	learner, learns := membershipAPI(c).(RemovalLearner)
+	if !learns || learner.RemovalUnknown() || learner.LearnedRemoval().FailedRejoin != "" {
+		return nil
+	}
+	return new(learner.LearnedRemoval())
+}
+
 // RemovalStops reports whether a trial has found that removed nodes stop for good.
 func RemovalStops(c cluster.Cluster) bool { return LearnedRemoval(c).Stops }
 

@@ -39,6 +39,7 @@ const (
 	transferOutlivesLeader = "a leader that was deposed during a transfer to a dead node refuses writes"
 	needsAllToRespond      = "the leader refuses writes once a voter has been silent for two seconds"
 	learnersGetNothing     = "learners are sent no entries"
+	selfRemovalHangs       = "after a leader has removed itself, writes fail until a node is partitioned"
 	campaignerLags         = "a demoted node that has campaigned for long never catches up"
 )
 
@@ -56,6 +57,8 @@ type roleStore struct {
 	elections   map[string]int // how many transfers in a row each node has missed
 	cutAt       time.Time      // when the latest partition began
 	uncommitted int            // how often a leader without a quorum got large writes
+
+	hangsSince atomic.Pointer[time.Time] // nil until selfRemovalHangs is triggered
 }
 
 func newRoleStore(t *testing.T, nodes int, style, defect string, seed uint64) *roleStore {
@@ -69,6 +72,13 @@ func newRoleStore(t *testing.T, nodes int, style, defect string, seed uint64) *r
 			s.affected[id] = defect == oldAddressKept
 		}
 	})
+	remove := api.Remove
+	api.Remove = func(ctx context.Context, at, member cluster.Node) error {
+		if defect == selfRemovalHangs && at.ID == member.ID {
+			s.hangsSince.CompareAndSwap(nil, new(time.Now()))
+		}
+		return remove(ctx, at, member)
+	}
 	list := api.List
 	api.List = func(ctx context.Context, at cluster.Node) ([]string, []string, error) {
 		s.mu.Lock()
@@ -207,6 +217,9 @@ func (s *roleStore) Service(time.Time) (nemesis.Service, bool) {
 	hangs := s.affected[s.leader] &&
 		slices.Contains([]string{failedTransferHangs, slowLeaderHangs, transferOutlivesLeader}, s.defect)
 	hangs = hangs || s.defect == needsAllToRespond && balance < len(s.members) && time.Since(s.cutAt) > 2*time.Second
+	if since := s.hangsSince.Load(); since != nil && !s.cutAt.After(*since) {
+		hangs = true
+	}
 	return nemesis.Service{Tried: true, Changed: elected && balance > 0 && !hangs}, true
 }
 
@@ -410,6 +423,17 @@ func TestConcurrentReconfigEndsWithAnEpisodeOfRoleChanges(t *testing.T) {
 		})
 	}
 	require.Greater(t, victims, 2)
+}
+
+func TestNoRaceCuresAClusterThatHasStoppedWriting(t *testing.T) {
+	for seed := range uint64(5) {
+		synctest.Test(t, func(t *testing.T) {
+			s := newRoleStore(t, 5, "joint", selfRemovalHangs, seed)
+			installed, _ := s.inject(nemesis.ConcurrentReconfig, seed, 2)
+			require.Equal(t, []liveness.Goal{liveness.Write}, s.missed)
+			require.Empty(t, installed.Membership.Failures)
+		})
+	}
 }
 
 // Catches a failure of the leader that cures it before a change is required.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"coup/internal/format"
+	"coup/nemesis"
 )
 
 // A Usage is what a cluster takes from the machine, including coup's own process and the clients.
@@ -77,8 +78,10 @@ type Measurement struct {
 	StartCPU time.Duration // the CPU time that it took to start
 	Memory   uint64        // bytes
 	Started  time.Duration // how long the environment took to start its nodes
-	Formed   time.Duration // how long it took from then until the workload began
-	Alone    string        // why no other cluster may run beside it, as a clause; empty if one may
+	Formed   time.Duration // how long it took from then until they had a leader
+	// Removal is what its trial has seen a removed node do. It is nil if that is unknown or doubtful.
+	Removal *nemesis.RemovalResult
+	Alone   string // why no other cluster may run beside it, as a clause; empty if one may
 }
 
 // estimate returns the expected usage under faults of a cluster, which may have another size than the measured one.

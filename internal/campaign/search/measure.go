@@ -7,6 +7,7 @@ import (
 	"coup/cluster"
 	"coup/internal/machine"
 	"coup/internal/run/runner"
+	"coup/nemesis"
 )
 
 const (
@@ -31,11 +32,10 @@ type meter struct {
 	leads   bool // it owes a Measurement
 	cluster cluster.Cluster
 
-	began    sample    // before the environment started the nodes
-	started  time.Time // when it had done so
-	repeated bool      // the nodes were started many times before the workload
-	formed   sample    // when that began
-	warming  []sample  // during the warm-up; nil at other times
+	began   sample    // before the environment started the nodes
+	started time.Time // when it had done so
+	formed  sample    // when they had a leader, or when a search began to start them many times
+	warming []sample  // during the warm-up; nil at other times
 
 	faulted time.Time     // when the warm-up ended; zero unless the faults are in progress
 	latest  sample        // since then
@@ -51,9 +51,10 @@ type sample struct {
 
 // step follows the phases of the run.
 func (m *meter) step(s runner.Step) {
+	hasLeader := s.Name == runner.StepLeader && s.State == runner.StepDone
 	switch {
-	case s.Name == runner.StepFirstStart && !m.repeated:
-		m.repeated, m.formed = true, m.takeSample()
+	case m.formed.at.IsZero() && (s.Name == runner.StepFirstStart || hasLeader):
+		m.formed = m.takeSample()
 	case s.Name == runner.StepHeal:
 		m.faulted = time.Time{}
 	case s.Name != runner.StepWarmUp:
@@ -98,12 +99,9 @@ func (m *meter) measure() Measurement {
 	if to.at.Sub(from.at) < measuredTime/2 {
 		return Measurement{Alone: "the warm-up was too short to measure a cluster"}
 	}
-	if !m.repeated {
-		m.formed = m.warming[0]
-	}
 	found := Measurement{CPUs: (to.cpu - from.cpu).Seconds() / to.at.Sub(from.at).Seconds(), Memory: to.memory,
 		StartCPU: m.formed.cpu - m.began.cpu, Started: m.started.Sub(m.began.at),
-		Formed: m.formed.at.Sub(m.started)}
+		Formed: m.formed.at.Sub(m.started), Removal: nemesis.KnownRemoval(m.cluster)}
 	if err := m.checkApart(); err != nil {
 		found.Alone = err.Error()
 	}

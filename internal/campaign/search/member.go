@@ -21,6 +21,7 @@ import (
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/internal/run/schedule"
+	"coup/nemesis"
 )
 
 // A Member identifies a cluster of a search to the process that runs it.
@@ -32,7 +33,9 @@ type Member struct {
 	// InTurn means that it is one of successive clusters, which may inherit files outside {data} from each other. It
 	// reports those that it leaves.
 	InTurn bool
-	Dir    string // holds the claims, the dismissals and the outside writes of all clusters
+	// Removal is as in the Measurement of the first cluster.
+	Removal *nemesis.RemovalResult
+	Dir     string // holds the claims, the dismissals and the outside writes of all clusters
 }
 
 // Additional reports whether the cluster only uses idle CPUs.
@@ -124,6 +127,9 @@ func (m Member) join(s *runner.Setup, events sender) (leave func()) {
 	s.Observer = o
 	s.Team = schedule.Team{Claim: m.claim, Additional: m.Additional(), Light: m.Light, Dismissed: o.dismissed.Load}
 	s.Aside = m.Role != clusters.Planned
+	if learner, learns := s.System.(nemesis.RemovalLearner); learns && m.Removal != nil && learner.RemovalUnknown() {
+		learner.LearnRemoval(*m.Removal)
+	}
 	var reporting sync.WaitGroup
 	running, cancel := context.WithCancel(context.Background())
 	s.Start = func(ctx context.Context, options cluster.Options) (cluster.Cluster, error) {

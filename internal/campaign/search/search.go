@@ -224,6 +224,9 @@ func (g *searching) start(a *attempt) {
 	a.Number, a.Nodes, a.begun = len(g.attempts), a.setup.Options.Nodes, g.Now()
 	a.member = Member{Number: a.Number, Role: a.Role, Dir: g.dir, Leads: g.Grows && a.Role == clusters.Planned,
 		Light: a.light, InTurn: g.Grows && g.KeepGoing && a.Role != clusters.Additional}
+	if a.Role == clusters.Additional {
+		a.member.Removal = g.growth.first.Removal
+	}
 	if a.worker.clusters > 1 {
 		g.Starting(a.Number, a.avoiding)
 	}

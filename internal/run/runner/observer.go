@@ -28,6 +28,7 @@ type Observer interface {
 // The names of the steps that observers act on.
 const (
 	StepFirstStart = "crash the first start"
+	StepLeader     = "wait for a leader"
 	StepWarmUp     = "warm up"
 	StepHeal       = "heal"
 )

@@ -62,7 +62,7 @@ func (l *loop) endFirstStart() {
 
 // awaitLeader waits until all nodes follow one leader.
 func (l *loop) awaitLeader() bool {
-	begun := l.begin("wait for a leader")
+	begun := l.begin(StepLeader)
 	limit, missing := l.confirmingDeadline(max(leaderBound, l.traits.Start)), l.agreement(false)
 	if l.options.MaxReign > 0 {
 		// A leader that exited near the end of the last window is still down.
@@ -72,11 +72,11 @@ func (l *loop) awaitLeader() bool {
 		if missing().none() {
 			l.start.formed()
 			node, term := l.monitor.leader()
-			l.done("wait for a leader", leadership(node, term), begun)
+			l.done(StepLeader, leadership(node, term), begun)
 			return true
 		}
 		if limit.over() && l.hasBackgroundFaults() {
-			l.done("wait for a leader", "none yet, because of background faults", begun)
+			l.done(StepLeader, "none yet, because of background faults", begun)
 			return true
 		}
 		if limit.over() && !l.neverWorked(limit) {
@@ -89,7 +89,7 @@ func (l *loop) awaitLeader() bool {
 		}
 		l.step(min(limit.end(), l.injector.act(l.world.Now())))
 	}
-	l.failed("wait for a leader", missing().text, begun)
+	l.failed(StepLeader, missing().text, begun)
 	return false
 }
 

@@ -21,7 +21,7 @@ const (
 // these do not wait for its end. Time for the required faults does not count, however slow they are.
 func (a *adaptive) owesScript(now time.Duration) bool {
 	t, _ := a.rotation.find(nemesis.CombinationFault)
-	if t == nil || !a.faults[nemesis.CombinationFault].Generates() || a.run.Team.Light > 0 {
+	if t == nil || !a.faults[nemesis.CombinationFault].Generates() || a.run.Team.Light > 0 || !t.fits(a.end()-now) {
 		return false
 	}
 	if a.optionalFrom == 0 {

@@ -67,12 +67,15 @@ func newRotation(rng *rand.Rand, strategies []strategy.Strategy, spec Spec) *rot
 }
 
 // timeNeeded keeps long episodes from overrunning a later window of a soak, since the next window can have them
-// instead. It is 0 in any other run.
+// instead. In any other run, they may overrun it by half of their usual length.
 func timeNeeded(s strategy.Strategy, spec Spec) time.Duration {
-	if !spec.Continues || s.Length <= longEpisode {
+	switch {
+	case s.Length < longEpisode:
 		return 0
+	case spec.Continues && s.Length > longEpisode:
+		return min(slowestEpisode*s.Length, spec.Duration/2)
 	}
-	return min(slowestEpisode*s.Length, spec.Duration/2)
+	return min(s.Length, spec.Duration) / 2
 }
 
 // fits reports whether an episode may begin with this much of the run left.

@@ -91,7 +91,7 @@ func SettingsOf(o runner.Options, s script.Script) spec.Spec {
 		settings = settings.With("mix", runner.BasicMix)
 	}
 	// A machine that cannot cut the power then refuses the test, instead of passing it.
-	if s.Has(script.Crash, script.CrashAt, script.CrashAgain) {
+	if s.Has(script.Crashes...) {
 		settings = settings.With("lose-unsynced", unsyncedOf(o))
 	}
 	return settings

@@ -94,7 +94,12 @@ func (p *player) checkBreakable(ctx context.Context, node string, part cluster.P
 	if slices.ContainsFunc(p.breakages, func(b *breakage) bool { return b.part == part && b.Install.Targets[0] == node }) {
 		return errors.New("the " + string(part) + " of " + node + " has not been repaired")
 	}
-	return p.checkStrikable(ctx, []string{node})
+	if err := p.checkStrikable(ctx, []string{node}); err != nil || p.processes[node].resumed.Load() == 0 {
+		return err
+	}
+	// A node that has just started may not accept faults yet.
+	_, err := p.scene.broken(node).showsWithin(ctx, startTime, func(cluster.Failpoints) error { return nil })
+	return err
 }
 
 func (p *player) beginBreakage(name, node string, part cluster.Part, fault Installed) *breakage {

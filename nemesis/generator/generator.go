@@ -117,8 +117,8 @@ func (e *episode) chooseVictim() {
 	e.add(0, script.Step{Form: script.Choose, Nodes: script.Selector{role}, Name: victim})
 }
 
-// chooseLoad lets clients work lightly in most episodes, so that the CPUs suffice for more of them. The faults that need
-// writes ask for a burst.
+// chooseLoad lets clients work lightly in most episodes, so that the CPUs suffice for more of them. The faults that
+// need writes ask for a burst.
 func (e *episode) chooseLoad() {
 	switch roll := e.IntN(100); {
 	case roll < 30:

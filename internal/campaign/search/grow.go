@@ -192,8 +192,8 @@ func (g *searching) grow(room Room) {
 	}
 }
 
-// nextKind reports whether the next cluster is a light one, and whether there is room for it. Light clusters play random
-// scripts, so a run without those has only openers.
+// nextKind reports whether the next cluster is a light one, and whether there is room for it. Light clusters play
+// random scripts, so a run without those has only openers.
 func (g *searching) nextKind(room Room) (light, fits bool) {
 	hasRoom := func(light bool) bool { return room.carries(g.expectedUsage(light), g.usages()...) > 0 }
 	if !slices.ContainsFunc(g.Setup.Faults, nemesis.Fault.Combines) {

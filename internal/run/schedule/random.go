@@ -33,8 +33,8 @@ func (a *adaptive) owesScript(now time.Duration) bool {
 	return due && (claim == nil || claim("early scripts"))
 }
 
-// keepRandomEpisodes leaves the rotation of a light cluster only the strategies whose episodes are generated. It changes
-// nothing if there are no random scripts. number is as in Team.Light.
+// keepRandomEpisodes leaves the rotation of a light cluster only the strategies whose episodes are generated. It
+// changes nothing if there are no random scripts. number is as in Team.Light.
 func (r *rotation) keepRandomEpisodes(number int) {
 	scripts, _ := r.find(nemesis.CombinationFault)
 	if scripts == nil {

@@ -23,7 +23,8 @@ import (
 //  2. It sends one to three waves of concurrent steps, which prefer the victim, and requires a write after each.
 //  3. It fails the largest minority that includes the leader, sometimes during a last step, and lets the victim return.
 //  4. It requires a write, that the connected members catch up, and a membership change.
-//  5. It heals everything, and requires a write and that all members catch up.
+//  5. It heals everything, and requires a write and that all members catch up. It often repeats that after a
+//     restart of the victim.
 type episode struct {
 	*reconfiguration
 	rng     Rand
@@ -50,6 +51,8 @@ const (
 	movesEvery, slowsEvery = 4, 6
 	// One episode in waitsEvery keeps the minority down for silenceTime.
 	waitsEvery = 4
+	// One episode in restartsEvery ends with a restart of the victim.
+	restartsEvery = 2
 	// slowSync is how long each fsync of a slow node takes.
 	slowSync = 150 * time.Millisecond
 )
@@ -342,5 +345,31 @@ func (e *episode) testAfterHealing(ctx context.Context) error {
 	if err := test.requireProgress(ctx, members); err != nil {
 		return err
 	}
-	return e.reinstate(ctx, test)
+	if e.deposed != "" {
+		return e.reinstate(ctx, test)
+	}
+	return e.restartVictim(ctx, test, members)
+}
+
+// restartVictim may restart the victim, which must then catch up again. It has just learned of the changes, perhaps from
+// a snapshot, and the next ones would repair what it has saved wrongly.
+func (e *episode) restartVictim(ctx context.Context, test livenessTest, members []string) error {
+	chosen := e.rng.IntN(restartsEvery) == 0 && e.name == ChangeRoles
+	if !chosen || !slices.Contains(members, e.victim) || e.stopsWhenRemoved() && e.removeSent[e.victim] {
+		return nil
+	}
+	leader, _ := currentLeader(ctx, e.scene.View)
+	failure := membership.Failure{Kind: leaderKilled, Node: e.victim, Follower: e.victim != leader, Start: e.now()}
+	killed, outcome := Killing.Hit(ctx, e.Cluster, []string{e.victim})
+	if e.failure.Now = killed; outcome.Result != ResultInstalled {
+		return errors.New(outcome.Reason)
+	}
+	failure.End = e.now()
+	e.recordFailure(failure)
+	if err := e.recoverCluster(ctx); err != nil || e.violation != nil {
+		return err
+	}
+	e.listAtRestarted(ctx, e.victim)
+	test.situation = e.victim + " had been restarted"
+	return test.requireProgress(ctx, members)
 }

@@ -425,6 +425,17 @@ func TestConcurrentReconfigEndsWithAnEpisodeOfRoleChanges(t *testing.T) {
 	require.Greater(t, victims, 2)
 }
 
+func TestChangeRolesOftenRestartsItsVictimAfterTheHealing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newRoleStore(t, 3, "joint", "", 1)
+		_, healed := s.inject(nemesis.ChangeRoles, 1, 12)
+		require.Empty(t, s.missed)
+		require.True(t, slices.ContainsFunc(healed.Membership.Failures, func(f membership.Failure) bool {
+			return f.Kind == "killed" && f.Follower && f.Healed > 0
+		}))
+	})
+}
+
 func TestNoRaceCuresAClusterThatHasStoppedWriting(t *testing.T) {
 	for seed := range uint64(5) {
 		synctest.Test(t, func(t *testing.T) {

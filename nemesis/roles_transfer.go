@@ -49,7 +49,7 @@ func (e *episode) interruptTransfer(ctx context.Context) error {
 // reinstate makes the deposed leader lead again, and requires a write.
 func (e *episode) reinstate(ctx context.Context, test livenessTest) error {
 	leader, _ := currentLeader(ctx, e.scene.View)
-	if e.deposed == "" || leader == "" || leader == e.deposed {
+	if leader == "" || leader == e.deposed {
 		return nil
 	}
 	_ = e.send(ctx, 1, leader, change{membership.Transfer, e.deposed}) // the history has the outcome

@@ -213,6 +213,17 @@ func (p *player) restoreLinks(ctx context.Context, cuts []*playerCut) {
 	})
 }
 
+// probeOpenLinks proves that the links that no step has cut carry datagrams.
+func (p *player) probeOpenLinks(ctx context.Context) ([]cluster.Probe, error) {
+	all := p.network.partition
+	open := minus(allLinks(all.Nodes), all.Left)
+	if cluster.TraitsOf(p.scene.Cluster).Attached != nil { // such a container loses its network when it dies
+		crashed := p.where(p.nodes, func(process *playerProcess) bool { return process.crashed })
+		open = minus(open, isolated(all.Nodes, crashed))
+	}
+	return all.probeLinks(ctx, open, func(cluster.Link) bool { return true })
+}
+
 // cutNow returns the links that the steps have cut and not restored.
 func (p *player) cutNow() (links []cluster.Link) {
 	for _, c := range p.network.cuts {

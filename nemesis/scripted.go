@@ -186,8 +186,7 @@ func (f *scriptedFault) injected(ctx context.Context, err error) Outcome {
 	if n := &p.network; len(n.cuts) > 0 { // checkers rely on the cut that holds from now on
 		o.Links = slices.Clone(n.partition.Left)
 		var unopened error
-		o.Probes, unopened = n.partition.probeLinks(ctx, minus(allLinks(n.partition.Nodes), o.Links),
-			func(cluster.Link) bool { return true })
+		o.Probes, unopened = p.probeOpenLinks(ctx)
 		err = cmp.Or(err, unopened)
 		for _, c := range n.cuts {
 			o.Probes = append(o.Probes, c.Install.Probes...)

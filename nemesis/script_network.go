@@ -42,7 +42,8 @@ type playerCut struct {
 }
 
 func (p *player) isolate(ctx context.Context, s selected) error {
-	return p.sever(ctx, s.nodes, isolated(p.nodes, s.nodes))
+	foreign := Without(s.nodes, p.nodes...) // a node that a simulation has added may lead
+	return p.sever(ctx, s.nodes, isolated(slices.Concat(p.nodes, foreign), s.nodes))
 }
 
 func (p *player) partition(ctx context.Context, s selected) error {

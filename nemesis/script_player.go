@@ -105,7 +105,7 @@ func newPlayer(s script.Script, scene *Scene, w Watcher, o playOptions) *player 
 // findNodes looks up the nodes of the cluster, which only a fault that overlaps the script can change.
 func (p *player) findNodes() {
 	p.nodes = IDs(p.scene.Cluster)
-	for _, node := range p.nodes {
+	for _, node := range append(slices.Clone(p.nodes), p.scene.Leader) { // a simulation may have added the leader
 		if p.processes[node] == nil {
 			p.processes[node] = &playerProcess{gate: make(gate, 1)}
 		}

@@ -262,7 +262,7 @@ func (p *player) undoOrDefer(ctx context.Context, a *ScriptAction, fault Install
 
 func (p *player) healProcesses(ctx context.Context, healed *Outcome) (failed error) {
 	healed.Processes = map[string]cluster.ProcessState{}
-	for _, node := range p.nodes {
+	for _, node := range slices.Sorted(maps.Keys(p.processes)) {
 		process := p.processes[node]
 		o := Compose(p.scene.Cluster, process.pending...).Heal(ctx)
 		if o.Result == ResultHealed && process.down != nil {

@@ -88,7 +88,7 @@ func (sc scripted) install(ctx context.Context, s *Scene, name string) (Installe
 	defer context.AfterFunc(ctx, f.player.stop)()
 	complete, err := f.takeAll(ctx, append(sc.first, parts[0]...))
 	f.player.startClients()
-	done := func(a *ScriptAction) bool { return a.Install.Result != ResultSkipped }
+	done := func(a *ScriptAction) bool { return a.Install.Result != ResultSkipped || a.Install.Links != nil }
 	if f.player.proofs.Wait(); !slices.ContainsFunc(f.player.actions, done) || errors.Is(err, errNoTraffic) {
 		if f.last = nil; f.Heal(ctx).Result == ResultHealed {
 			return nil, Skipped(cmp.Or(err, errors.New("it "+f.player.unfinished)))
@@ -184,11 +184,12 @@ func (f *scriptedFault) injected(ctx context.Context, err error) Outcome {
 	err = cmp.Or(p.failure, err)
 	p.failure = nil
 	if n := &p.network; len(n.cuts) > 0 { // checkers rely on the cut that holds from now on
-		o.Links = slices.Clone(n.partition.Left)
+		o.Links = nil
 		var unopened error
 		o.Probes, unopened = p.probeOpenLinks(ctx)
 		err = cmp.Or(err, unopened)
 		for _, c := range n.cuts {
+			o.Links = append(o.Links, minus(c.links, o.Links)...)
 			o.Probes = append(o.Probes, c.Install.Probes...)
 		}
 	}

@@ -109,9 +109,9 @@ func (p *player) crashSynced(ctx context.Context, s selected) error {
 		})
 	}))
 	defer replacePlans(crashpoint.Plan{})
-	ctx, cancel := p.By.Healing(ctx)
+	killing, cancel := p.By.Healing(ctx)
 	defer cancel()
-	return p.killAll(ctx, s.nodes)
+	return p.killAll(killing, s.nodes)
 }
 
 // situationBefore returns the situation that a node is about to be in, given the remaining steps.

@@ -32,7 +32,10 @@ type voting struct {
 
 func (*voting) CrashPointsPossible(crashpoint.Op) error { return nil }
 
-func (c *voting) CrashPoints(_ context.Context, node string, r crashpoint.Request) (crashpoint.Report, error) {
+func (c *voting) CrashPoints(ctx context.Context, node string, r crashpoint.Request) (crashpoint.Report, error) {
+	if ctx.Err() != nil {
+		return crashpoint.Report{}, ctx.Err()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch since, armed := c.armed[node]; {

@@ -351,8 +351,8 @@ func (e *episode) testAfterHealing(ctx context.Context) error {
 	return e.restartVictim(ctx, test, members)
 }
 
-// restartVictim may restart the victim, which must then catch up again. It has just learned of the changes, perhaps from
-// a snapshot, and the next ones would repair what it has saved wrongly.
+// restartVictim may restart the victim, which must then catch up again. It has just learned of the changes, perhaps
+// from a snapshot, and the next ones would repair what it has saved wrongly.
 func (e *episode) restartVictim(ctx context.Context, test livenessTest, members []string) error {
 	chosen := e.rng.IntN(restartsEvery) == 0 && e.name == ChangeRoles
 	if !chosen || !slices.Contains(members, e.victim) || e.stopsWhenRemoved() && e.removeSent[e.victim] {

@@ -20,6 +20,7 @@ import (
 	"coup/host"
 	"coup/internal/campaign/exactreplay"
 	"coup/nemesis"
+	"coup/nemesis/player"
 )
 
 // A sharedStore is a cluster whose replication is perfect, because its nodes share one map. A node serves while it
@@ -170,7 +171,7 @@ func TestTheDefaultRunFindsABugThatNeedsThreeConditions(t *testing.T) {
 
 // The entry is from a default run: a follower misses two snapshots, and restarts before it is reconnected.
 func TestARecordedEpisodeShowsABugThatNeedsThreeConditions(t *testing.T) {
-	entry := nemesis.Planned{ID: 1, Seed: 1, Fault: nemesis.CombinationFault, At: 3 * time.Second, HealAt: 4 * time.Second,
+	entry := nemesis.Planned{ID: 1, Seed: 1, Fault: player.CombinationFault, At: 3 * time.Second, HealAt: 4 * time.Second,
 		Script: "isolate follower as victim; load burst; wait until 1168 writes within 4s; crash victim; start victim; " +
 			"after 400ms: heal victim; wait until all caught up within 1.5s"}
 
@@ -183,7 +184,7 @@ func TestARecordedEpisodeShowsABugThatNeedsThreeConditions(t *testing.T) {
 }
 
 func TestRandomScriptsPassACorrectStore(t *testing.T) {
-	done := (&sharedStore{snapshotEvery: 60}).run(t, nemesis.CombinationFault, 40*time.Second)
+	done := (&sharedStore{snapshotEvery: 60}).run(t, player.CombinationFault, 40*time.Second)
 	require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
 	require.Greater(t, done.Scope.Combinations.Episodes, 1)
 }

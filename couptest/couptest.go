@@ -46,6 +46,8 @@ import (
 	"coup/internal/spec"
 	"coup/internal/version"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/reconfig"
 	"coup/systems"
 )
 
@@ -267,7 +269,7 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	if err := p.System.Check(o.Settings()); err != nil {
 		return none, err
 	}
-	chosen, err := nemesis.Choose(cmp.Or(p.Faults, nemesis.Builtin(nemesis.Default, systems.Faults(p.System))),
+	chosen, err := catalogue.Choose(cmp.Or(p.Faults, catalogue.Builtin(catalogue.Default, systems.Faults(p.System))),
 		systems.Faults(p.System)...)
 	if err != nil {
 		return none, err
@@ -287,7 +289,7 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 		return none, err
 	}
 	o, faults := planned.Options, planned.Faults
-	if at.order != nil && !given.Duration && o.Adaptive && slices.Contains(o.Faults, nemesis.ConcurrentReconfig) {
+	if at.order != nil && !given.Duration && o.Adaptive && slices.Contains(o.Faults, reconfig.ConcurrentReconfig) {
 		o.Duration += defaultDuration // that required fault would leave no time for random scripts
 	}
 	for _, l := range planned.Skipped {

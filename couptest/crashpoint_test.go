@@ -27,6 +27,7 @@ import (
 	"coup/internal/judge"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
+	"coup/nemesis/crashfault"
 	"coup/systems"
 )
 
@@ -174,7 +175,7 @@ func TestTheCrashPointSearchFindsWhatRandomKillsMiss(t *testing.T) {
 	require.True(t, slices.ContainsFunc(schedule, func(p nemesis.Planned) bool {
 		return p.CrashHits.Install == events[i].CrashPoint || p.CrashHits.Recovery == events[i].CrashPoint
 	}))
-	done, text = simulateCrashes(t, buggy, fatal.Spell(), 15*time.Second)
+	done, text = simulateCrashes(t, buggy, crashfault.Spell(fatal), 15*time.Second)
 	require.Equal(t, record.Violation, done.Verdict, text)
 }
 

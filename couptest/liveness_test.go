@@ -14,7 +14,7 @@ import (
 	"coup/cluster"
 	"coup/host"
 	"coup/internal/campaign/exactreplay"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems"
 )
 
@@ -117,14 +117,14 @@ func (s *electingStore) run(t *testing.T, faults string) exactreplay.Outcome {
 }
 
 func TestAMajorityIsTestedBeforeHealing(t *testing.T) {
-	done := new(electingStore).run(t, nemesis.IsolateMinority)
+	done := new(electingStore).run(t, catalogue.IsolateMinority)
 	require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
 
 	for reason, s := range map[string]*electingStore{
 		"A connected majority acknowledged no write": {returnedNodeAbstains: true},
 		"A connected member did not catch up":        {returnedNodeLags: true},
 	} {
-		done = s.run(t, nemesis.IsolateMinority)
+		done = s.run(t, catalogue.IsolateMinority)
 		require.Equal(t, record.Unavailable, done.Verdict, "%v", done.Reasons)
 		require.Contains(t, fmt.Sprint(done.Reasons), reason)
 	}

@@ -35,7 +35,7 @@ type ActionSummary struct {
 }
 
 // A ScriptAction is one change that a script has made to the cluster. It has the events and the evidence of the single
-// fault that makes the same change, or else the fault [CombinationFault] and a Name.
+// fault that makes the same change, or else the fault [player.CombinationFault] and a Name.
 type ScriptAction struct {
 	Name      string `json:"name,omitempty"`      // one of the constants below
 	Operation string `json:"operation,omitempty"` // the maintenance operation that it has repeated

@@ -12,15 +12,15 @@ import (
 // names the missing capability and a remedy, worded to complete the sentence "NAME needs ...".
 type Ability func(c cluster.Cluster) error
 
-// requires returns an Ability that requires the cluster to implement T.
-func requires[T any](to, instead string) Ability {
+// RequiresType returns an Ability that requires the cluster to implement T.
+func RequiresType[T any](to, instead string) Ability {
 	return func(c cluster.Cluster) error {
 		if _, ok := c.(T); ok {
 			return nil
 		}
 		remedy := instead
-		if instead == realEnvironment && cluster.TraitsOf(c).Attached != nil {
-			remedy = ownNodes
+		if instead == RealEnvironment && cluster.TraitsOf(c).Attached != nil {
+			remedy = OwnNodes
 		}
 		return fmt.Errorf("%s, which the %s environment cannot do: use %s", to, c.Environment(), remedy)
 	}
@@ -28,8 +28,8 @@ func requires[T any](to, instead string) Ability {
 
 const (
 	otherEnvironment = "another environment"
-	realEnvironment  = "an environment with real nodes"
-	ownNodes         = "nodes that coup starts itself, with `start` or `image` in the system file"
+	RealEnvironment  = "an environment with real nodes"
+	OwnNodes         = "nodes that coup starts itself, with `start` or `image` in the system file"
 )
 
 // The abilities that faults commonly require.
@@ -39,54 +39,54 @@ var (
 		if p, ok := c.(interface{ Pausable() error }); ok {
 			return p.Pausable()
 		}
-		return requires[cluster.Pauser]("to freeze processes", otherEnvironment)(c)
+		return RequiresType[cluster.Pauser]("to freeze processes", otherEnvironment)(c)
 	}
 	ToStop Ability = func(c cluster.Cluster) error {
-		return requires[interface {
+		return RequiresType[interface {
 			cluster.Stopper
 			cluster.Killer
-		}]("to stop processes with SIGTERM", realEnvironment)(c)
+		}]("to stop processes with SIGTERM", RealEnvironment)(c)
 	}
 	ToCut Ability = func(c cluster.Cluster) error {
 		if limited, ok := c.(interface{ Cuttable() error }); ok {
 			return limited.Cuttable()
 		}
-		return requires[cluster.Partitioner]("to partition the network", otherEnvironment)(c)
+		return RequiresType[cluster.Partitioner]("to partition the network", otherEnvironment)(c)
 	}
 
-	toDegrade    = requires[cluster.Degrader]("to degrade links", otherEnvironment)
-	ToGrow       = requires[cluster.Grower]("to start and remove nodes", realEnvironment)
-	ToFeed       = requires[cluster.ReadOnlyStarter]("to start read-only peers", realEnvironment)
-	toWriteDisks = requires[cluster.DiskAccess]("to modify the files of dead nodes", realEnvironment)
-	toUpgrade    = requires[cluster.Upgrader]("to run another binary", realEnvironment)
-	toCommand    = requires[cluster.Commander]("to run commands in nodes", realEnvironment)
-	ToHold       = requires[cluster.FailpointSetter]("to suspend nodes at an event", realEnvironment)
-	ToBreak      = requires[cluster.Breaker]("to inject disk, clock and message faults", realEnvironment)
+	ToDegrade    = RequiresType[cluster.Degrader]("to degrade links", otherEnvironment)
+	ToGrow       = RequiresType[cluster.Grower]("to start and remove nodes", RealEnvironment)
+	ToFeed       = RequiresType[cluster.ReadOnlyStarter]("to start read-only peers", RealEnvironment)
+	ToWriteDisks = RequiresType[cluster.DiskAccess]("to modify the files of dead nodes", RealEnvironment)
+	ToUpgrade    = RequiresType[cluster.Upgrader]("to run another binary", RealEnvironment)
+	ToCommand    = RequiresType[cluster.Commander]("to run commands in nodes", RealEnvironment)
+	ToHold       = RequiresType[cluster.FailpointSetter]("to suspend nodes at an event", RealEnvironment)
+	ToBreak      = RequiresType[cluster.Breaker]("to inject disk, clock and message faults", RealEnvironment)
 
-	// toSlowSyncs requires that the environment can delay an fsync.
-	toSlowSyncs Ability = func(c cluster.Cluster) error {
+	// ToSlowSyncs requires that the environment can delay an fsync.
+	ToSlowSyncs Ability = func(c cluster.Cluster) error {
 		if s, limited := c.(interface{ SlowsSyncs() error }); limited {
 			return s.SlowsSyncs()
 		}
 		return nil
 	}
 
-	// toWait is for faults that wait in the middle of an action. In a sequential cluster, no time passes meanwhile.
-	toWait Ability = func(c cluster.Cluster) error {
+	// ToWait is for faults that wait in the middle of an action. In a sequential cluster, no time passes meanwhile.
+	ToWait Ability = func(c cluster.Cluster) error {
 		if cluster.IsSequential(c) {
 			return fmt.Errorf("nodes that keep running while it waits, which the %s environment does not have: use %s",
-				c.Environment(), realEnvironment)
+				c.Environment(), RealEnvironment)
 		}
 		return nil
 	}
-	toReportLeader Ability = func(c cluster.Cluster) error {
+	ToReportLeader Ability = func(c cluster.Cluster) error {
 		if !cluster.TraitsOf(c).Leader {
 			return errors.New("nodes that report their leader")
 		}
 		return nil
 	}
 	ToKill Ability = func(c cluster.Cluster) error {
-		err := requires[cluster.Killer]("to kill processes", otherEnvironment)(c)
+		err := RequiresType[cluster.Killer]("to kill processes", otherEnvironment)(c)
 		if f, ok := c.(interface{ Fleeting() string }); ok {
 			return errors.New(f.Fleeting())
 		}
@@ -100,7 +100,7 @@ var (
 		if cluster.IsSequential(c) {
 			return fmt.Errorf("nodes that accept admin commands and take time to start, which the %s environment does not "+
 				"have: use %s",
-				c.Environment(), realEnvironment)
+				c.Environment(), RealEnvironment)
 		}
 		return nil
 	}
@@ -111,7 +111,7 @@ var (
 		b, ok := c.(interface{ Breakable() error })
 		if !ok {
 			return fmt.Errorf("nodes with failpoints, which the %s environment does not have: use %s",
-				c.Environment(), realEnvironment)
+				c.Environment(), RealEnvironment)
 		}
 		if err := b.Breakable(); err != nil {
 			return fmt.Errorf("failpoints: %w", err)
@@ -136,4 +136,19 @@ func RoomFor(nodes func(now int) int) Ability {
 // RoomForOne requires a spare machine for one additional node.
 var RoomForOne = RoomFor(func(now int) int { return now + 1 })
 
+// ErrNoLeader means that no node claims to lead.
 var ErrNoLeader = errors.New("there is no leader at the moment")
+
+// ToLosePower requires coup's file system under the nodes. It is for faults that discard data in a way that no
+// program's failpoints do.
+var ToLosePower Ability = func(c cluster.Cluster) error {
+	m, ok := c.(cluster.MachineBreaker)
+	if !ok {
+		return fmt.Errorf("disks that lose power, which the %s environment does not have: use %s", c.Environment(),
+			RealEnvironment)
+	}
+	if err := m.ByMachine(cluster.Disk); err != nil {
+		return fmt.Errorf("disks that lose power: %w", err)
+	}
+	return nil
+}

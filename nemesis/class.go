@@ -58,8 +58,8 @@ func Overlapping(source func(class string) Rand, faults []Fault, t Timing) (plan
 
 // vary returns the randomized timing of one class.
 func (t Timing) vary(rng Rand, faults []Fault) Timing {
-	t.Start += portion(rng, t.Interval/4)
-	between := func(least, most time.Duration) time.Duration { return least + portion(rng, max(0, most-least)) }
+	t.Start += Portion(rng, t.Interval/4)
+	between := func(least, most time.Duration) time.Duration { return least + Portion(rng, max(0, most-least)) }
 	t.Window = between(t.Window*2/3, t.Window*3/2)
 	t.Interval = between(t.Interval*2/3, min(t.Interval*3/2, (t.End-t.Start)/time.Duration(Slots(faults...))))
 	return t

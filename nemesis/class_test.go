@@ -1,4 +1,4 @@
-package nemesis
+package nemesis_test
 
 import (
 	"testing"
@@ -7,29 +7,37 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
+	"coup/internal/testing/fakecluster"
+	"coup/internal/testing/faulttest"
+	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 func TestAFaultAtAnEventHasItsClass(t *testing.T) {
-	require.Equal(t, ClassProcess, named("kill-leader@joint-entered").Class)
-	_, known := Find("restart n1")
+	require.Equal(t, nemesis.ClassProcess, faulttest.Find("kill-leader@joint-entered").Class)
+	_, known := catalogue.Find("restart n1")
 	require.False(t, known)
 }
 
 // Catches classes with the same timing, timing that is out of bounds, two faults of a class at the same time, and a
 // fault that is never injected.
 func TestEachClassHasItsOwnRhythm(t *testing.T) {
-	faults, err := Parse("network,process,membership,disk,clock")
+	faults, err := catalogue.Parse("network,process,membership,disk,clock")
 	require.NoError(t, err)
-	byName := map[string]Fault{}
+	byName := map[string]nemesis.Fault{}
 	for _, f := range faults {
 		byName[f.Name] = f
 	}
-	timing := Timing{Start: 3 * time.Second, End: 200 * time.Second, Interval: 7 * time.Second, Window: 4 * time.Second}
+	timing := nemesis.Timing{Start: 3 * time.Second, End: 200 * time.Second, Interval: 7 * time.Second,
+		Window: 4 * time.Second}
 	gaps := map[time.Duration]bool{}
 	for seed := range uint64(50) {
-		plan := Overlapping(func(class string) Rand { return seeded(seed*100 + uint64(len(class))) }, faults, timing)
+		plan := nemesis.Overlapping(func(class string) nemesis.Rand {
+			return faulttest.Rand(seed*100 +
+				uint64(len(class)))
+		}, faults, timing)
 		came := map[string]int{}
-		lanes := map[string][]Planned{}
+		lanes := map[string][]nemesis.Planned{}
 		overlaps := 0
 		for i, p := range plan {
 			require.Equal(t, i+1, p.ID)
@@ -62,35 +70,26 @@ func TestEachClassHasItsOwnRhythm(t *testing.T) {
 	require.Greater(t, len(gaps), 20)
 }
 
-// named returns the fault with the given name.
-func named(name string) Fault {
-	f, known := Find(name)
-	if !known {
-		panic("there is no fault " + name)
-	}
-	return f
-}
-
 // Catches a cut that cannot be proven or healed because a node has left or returned meanwhile, and
 // links that stay cut.
 func TestAPartitionOutlivesItsNodes(t *testing.T) {
 	for _, back := range []bool{false, true} {
-		e := newFake(5)
-		in, out := CutLinks(t.Context(), e, []string{"n4", "n5"}, Between([]string{"n4", "n5"}, []string{"n1", "n2", "n3"}))
-		require.Equal(t, ResultInstalled, out.Result, out.Reason)
+		e := fakecluster.New(5)
+		in, out := nemesis.CutLinks(t.Context(), e, []string{"n4", "n5"}, nemesis.Between([]string{"n4", "n5"}, []string{"n1", "n2", "n3"}))
+		require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 		gone := e.Present[4]
 		e.Present = e.Present[:4]
 		if back {
 			// One step without the node, and one after its return.
-			_, err := in.Become(t.Context(), Between([]string{"n5"}, []string{"n1"}))
+			_, err := in.Become(t.Context(), nemesis.Between([]string{"n5"}, []string{"n1"}))
 			require.NoError(t, err)
 			e.Present = append(e.Present, gone)
-			_, err = in.Become(t.Context(), Between([]string{"n4", "n5"}, []string{"n1", "n2"}))
+			_, err = in.Become(t.Context(), nemesis.Between([]string{"n4", "n5"}, []string{"n1", "n2"}))
 			require.NoError(t, err)
 			require.True(t, e.Cuts[cluster.Link{From: "n5", To: "n2"}])
 		}
 		healed := in.Heal(t.Context())
-		require.Equal(t, ResultHealed, healed.Result, healed.Reason)
+		require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 		require.Empty(t, e.Cuts)
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"slices"
+	"strings"
 	"time"
 
 	"coup/cluster"
@@ -85,20 +87,20 @@ func (u Cleanup) Heal(ctx context.Context) Outcome {
 func (f *CompositeFault) Heal(ctx context.Context) Outcome {
 	all := Outcome{Result: ResultHealed}
 	for _, part := range f.Parts {
-		if all = all.and(part.Heal(ctx)); all.Result != ResultHealed {
+		if all = all.Merge(part.Heal(ctx)); all.Result != ResultHealed {
 			return all
 		}
 	}
 	f.Step = nil
-	all.Reason = joinReasons(all.Reason, ErrorText(f.Failure))
+	all.Reason = JoinReasons(all.Reason, ErrorText(f.Failure))
 	return all
 }
 
-// and merges the outcome of a later step into o. It takes the result from next, joins the reasons, and fills in the
+// Merge merges the outcome of a later step into o. It takes the result from next, joins the reasons, and fills in the
 // fields that are zero in o.
-func (o Outcome) and(next Outcome) Outcome {
+func (o Outcome) Merge(next Outcome) Outcome {
 	all, more := reflect.ValueOf(&o).Elem(), reflect.ValueOf(next)
-	reason := joinReasons(o.Reason, next.Reason)
+	reason := JoinReasons(o.Reason, next.Reason)
 	for i := range all.NumField() {
 		if all.Field(i).IsZero() {
 			all.Field(i).Set(more.Field(i))
@@ -121,4 +123,26 @@ func (s *Successive) End(ctx context.Context) error {
 	}
 	s.Now = nil
 	return nil
+}
+
+// JoinReasons joins the non-empty texts with semicolons.
+func JoinReasons(texts ...string) string {
+	return strings.Join(slices.DeleteFunc(texts, func(text string) bool { return text == "" }), "; ")
+}
+
+// ErrorText returns the message of err, or "" if err is nil.
+func ErrorText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}
+
+// SummarizeError returns an error's text for the history, without the operation and the node, which the history has
+// anyway.
+func SummarizeError(err error) string {
+	if named, ok := errors.AsType[*cluster.RequestError](err); ok {
+		err = named.Err
+	}
+	return cluster.SummarizeOutput(ErrorText(err))
 }

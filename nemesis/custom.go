@@ -45,15 +45,16 @@ type Shown struct {
 	Lasts  bool   `json:"lasts,omitempty"` // the fault has an End command
 }
 
-// customTimeout is the default timeout of a command.
-const customTimeout = 10 * time.Second
+// CommandTimeout is the default timeout of a command.
+const CommandTimeout = 10 * time.Second
 
-var customName = regexp.MustCompile(`^[a-z][a-z0-9]*(-[a-z0-9]+)*$`)
+// ValidName matches the names that users may give to faults and maintenance operations.
+var ValidName = regexp.MustCompile(`^[a-z][a-z0-9]*(-[a-z0-9]+)*$`)
 
 // Fault validates o and converts it to a Fault. An error is a single line.
 func (o Own) Fault() (Fault, error) {
 	switch {
-	case !customName.MatchString(o.Name):
+	case !ValidName.MatchString(o.Name):
 		return Fault{}, fmt.Errorf("%q is not a valid fault name: use lowercase letters, digits and dashes", o.Name)
 	case o.Name == "none":
 		return Fault{}, errors.New("none means a run without faults: choose another name")
@@ -74,16 +75,16 @@ func (o Own) Fault() (Fault, error) {
 	}
 	o.KeepsQuorum = o.KeepsQuorum || o.Effect.Quorum == faultspec.QuorumKept
 	if o.Bound == 0 {
-		o.Bound = customTimeout
+		o.Bound = CommandTimeout
 	}
 	f := Fault{
 		Name: o.Name, Summary: o.Does, Class: ClassOperator, Groups: []string{"operator"}, KeepsQuorum: o.KeepsQuorum,
 		// covers the command and the verification before and after it
 		Leaderless: o.On == "", Minimum: 1, Patience: 4 * o.Bound,
 		Effect: o.Effect, commands: o.Side == nil,
-		Uses: []Ability{toCommand}, Do: o.do, Proof: "the output of the system's proof command changes",
+		Uses: []Ability{ToCommand}, Do: o.Install, Proof: "the output of the system's proof command changes",
 	}
-	if f.custom = true; f.Summary == "" {
+	if f.Custom = true; f.Summary == "" {
 		f.Summary = "the system file's custom fault " + o.Name
 	}
 	if o.Side != nil {
@@ -112,19 +113,19 @@ func (o Own) candidates(s *Scene) []string {
 	all := Shuffled(IDs(s.Cluster), s.Rand)
 	switch endpoints := cluster.TraitsOf(s.Cluster).Endpoints(); {
 	case o.On == RoleLeader:
-		return theLeader(s)
+		return TheLeader(s)
 	case o.On == RoleFollower:
-		return Shuffled(s.others(), s.Rand)
+		return Shuffled(s.Others(), s.Rand)
 	case endpoints != nil && s.Leader != "": // the commands run on this machine, and are about the primary
-		return theLeader(s)
+		return TheLeader(s)
 	case endpoints != nil:
 		return IDs(s.Cluster)[:len(endpoints.Writers)]
 	}
 	return all
 }
 
-// do injects the fault at one node and verifies it.
-func (o Own) do(ctx context.Context, s *Scene) (Installed, Outcome) {
+// Install injects the fault at one node and verifies it.
+func (o Own) Install(ctx context.Context, s *Scene) (Installed, Outcome) {
 	healthy := Serving(s.View, s.Cluster)
 	if len(healthy) == 0 {
 		return nil, Skipped(errors.New("no majority is left to execute an admin command"))
@@ -186,7 +187,7 @@ func (c *customFault) Heal(ctx context.Context) Outcome {
 		return nil
 	})
 	if err != nil {
-		outcome.Result, outcome.Reason = ResultNotHealed, joinReasons(ErrorText(failed), err.Error())
+		outcome.Result, outcome.Reason = ResultNotHealed, JoinReasons(ErrorText(failed), err.Error())
 	}
 	return outcome
 }
@@ -259,17 +260,4 @@ func brief(text string) string {
 		return string(runes[:80]) + "..."
 	}
 	return text
-}
-
-// joinReasons joins the non-empty texts with semicolons.
-func joinReasons(texts ...string) string {
-	return strings.Join(slices.DeleteFunc(texts, func(text string) bool { return text == "" }), "; ")
-}
-
-// ErrorText returns the message of err, or "" if err is nil.
-func ErrorText(err error) string {
-	if err == nil {
-		return ""
-	}
-	return err.Error()
 }

@@ -13,8 +13,8 @@ import (
 
 // cutting fills in f for a custom fault with a Side command. The partition is injected and verified like any other.
 func (o Own) cutting(f Fault) Fault {
-	f = cut(nil, f)
-	f.Do, f.Instant, f.Uses = o.cutSide, false, append(f.Uses, toCommand)
+	f = Cutting(nil, f)
+	f.Do, f.Instant, f.Uses = o.cutSide, false, append(f.Uses, ToCommand)
 	return f
 }
 

@@ -25,7 +25,7 @@ func (f Fault) Declared() Effect {
 		return e
 	}
 	e.Process = cmp.Or(e.Process, f.processEffect())
-	if e.Process == faultspec.ProcessKilled && (!f.uses(ToStop) || f.uses(toLosePower)) {
+	if e.Process == faultspec.ProcessKilled && (!f.Requires(ToStop) || f.Requires(ToLosePower)) {
 		e.Files = cmp.Or(e.Files, faultspec.FilesUnsynced)
 	}
 	e.Files = cmp.Or(e.Files, faultspec.FilesIntact)
@@ -43,7 +43,7 @@ func (f Fault) processEffect() faultspec.ProcessEffect {
 	switch wants := f.Wants(); {
 	case slices.Contains(wants, OfFreezing):
 		return faultspec.ProcessPaused
-	case slices.Contains(wants, OfDeath), f.uses(ToKill), f.uses(ToStop), f.Class == ClassProcess:
+	case slices.Contains(wants, OfDeath), f.Requires(ToKill), f.Requires(ToStop), f.Class == ClassProcess:
 		return faultspec.ProcessKilled
 	}
 	return faultspec.ProcessUntouched
@@ -51,7 +51,7 @@ func (f Fault) processEffect() faultspec.ProcessEffect {
 
 func (f Fault) networkEffect() faultspec.NetworkEffect {
 	switch wants := f.Wants(); {
-	case f.uses(ToCut):
+	case f.Requires(ToCut):
 		return faultspec.NetworkPartitioned
 	case slices.Contains(wants, OfConnections):
 		return faultspec.NetworkConnections
@@ -63,33 +63,13 @@ func (f Fault) networkEffect() faultspec.NetworkEffect {
 	return faultspec.NetworkIntact
 }
 
-// EffectOf returns the effect of the injection that an install event records. If the event states none, its fault
-// is looked up. A fault that chooses what to do, such as the search for crash points, has the effect of its choice.
-func EffectOf(e Event) Effect {
-	effect := e.Effect
-	if effect == (Effect{}) {
-		f, builtIn := Find(e.Fault)
-		if !builtIn || e.Kind != nil {
-			f = Recorded(e)
-		}
-		effect = f.Declared()
-	}
-	switch {
-	case e.Damage != nil:
-		effect.Files, effect.Process = faultspec.FilesModified, faultspec.ProcessMayExit
-	case e.CrashPoint.FailedCall():
-		effect.Files, effect.Process = faultspec.FilesFailedCall, faultspec.ProcessMayExit
-	}
-	return effect
-}
-
-// mayExit returns the effect of a fault to which a node may react by exiting.
-func mayExit(files faultspec.FileEffect) Effect {
+// MayExit returns the effect of a fault to which a node may react by exiting.
+func MayExit(files faultspec.FileEffect) Effect {
 	return Effect{Files: files, Process: faultspec.ProcessMayExit}
 }
 
 // DiscardsUnsynced reports whether the fault does nothing but a clean restart unless unsynced data is lost.
-func (f Fault) DiscardsUnsynced() bool { return f.uses(ToStop) && f.uses(toLosePower) }
+func (f Fault) DiscardsUnsynced() bool { return f.Requires(ToStop) && f.Requires(ToLosePower) }
 
 // DelaysSyncs reports whether the fault slows or blocks every fsync of its target.
 func (f Fault) DelaysSyncs() bool {

@@ -1,4 +1,4 @@
-package nemesis
+package nemesis_test
 
 import (
 	"testing"
@@ -9,39 +9,43 @@ import (
 	"coup/cluster"
 	"coup/cluster/crashpoint"
 	"coup/internal/faultspec"
+	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/crashfault"
 )
 
 func TestEffectOfAnEventThatStoresNone(t *testing.T) {
-	failed := &CrashPoint{Hit: &crashpoint.Hit{Mode: crashpoint.Fail}}
-	for want, events := range map[faultspec.FileEffect][]Event{
+	failed := &nemesis.CrashPoint{Hit: &crashpoint.Hit{Mode: crashpoint.Fail}}
+	for want, events := range map[faultspec.FileEffect][]nemesis.Event{
 		faultspec.FilesIntact:     {{Fault: "rolling-upgrade"}, {Fault: "rolling-restart"}, {Fault: "split"}},
-		faultspec.FilesUnsynced:   {{Fault: "torn-write"}, {Fault: "power-off"}, {Fault: CrashPointSearch}},
-		faultspec.FilesRefused:    {{Fault: "fail-write"}, {Fault: "no-space", Outcome: Outcome{Shown: &Shown{}}}},
-		faultspec.FilesFailedCall: {{Fault: "fail-fsync"}, {Fault: CrashPointSearch, Outcome: Outcome{CrashPoint: failed}}},
+		faultspec.FilesUnsynced:   {{Fault: "torn-write"}, {Fault: "power-off"}, {Fault: crashfault.SearchName}},
+		faultspec.FilesRefused:    {{Fault: "fail-write"}, {Fault: "no-space", Outcome: nemesis.Outcome{Shown: &nemesis.Shown{}}}},
+		faultspec.FilesFailedCall: {{Fault: "fail-fsync"}, {Fault: crashfault.SearchName, Outcome: nemesis.Outcome{CrashPoint: failed}}},
 		faultspec.FilesModified:   {{Fault: "flip-bits"}},
-		"": {{Fault: "split", Kind: &Kind{Class: ClassOperator},
-			Outcome: Outcome{Shown: &Shown{}}}, {Fault: "mine", Kind: &Kind{Class: ClassOther}}},
+		"": {{Fault: "split", Kind: &nemesis.Kind{Class: nemesis.ClassOperator},
+			Outcome: nemesis.Outcome{Shown: &nemesis.Shown{}}}, {Fault: "mine", Kind: &nemesis.Kind{Class: nemesis.ClassOther}}},
 	} {
 		for _, e := range events {
-			assert.Equal(t, want, EffectOf(e).Files, e.Fault)
+			assert.Equal(t, want, catalogue.EffectOf(e).Files, e.Fault)
 		}
 	}
 }
 
 func TestCustomFaultDeclaresItsEffect(t *testing.T) {
 	command := func(cluster.Launch) []string { return []string{"true"} }
-	own := Own{Name: "mine", Begin: command, Proof: command}
+	own := nemesis.Own{Name: "mine", Begin: command, Proof: command}
 	f, err := own.Fault()
 	require.NoError(t, err)
 	assert.Empty(t, f.Declared().Files)
 
-	own.Effect = Effect{Files: faultspec.FilesIntact, Quorum: faultspec.QuorumKept}
+	own.Effect = nemesis.Effect{Files: faultspec.FilesIntact, Quorum: faultspec.QuorumKept}
 	f, err = own.Fault()
 	require.NoError(t, err)
 	assert.True(t, f.KeepsQuorum)
-	stored := Event{Fault: f.Name, Kind: KindOf(f), Effect: f.Declared(), Outcome: Outcome{Shown: &Shown{}}}
-	assert.Equal(t, Effect{Files: faultspec.FilesIntact, Process: faultspec.ProcessUntouched,
-		Network: faultspec.NetworkIntact, Quorum: faultspec.QuorumKept}, EffectOf(stored))
+	stored := nemesis.Event{Fault: f.Name, Kind: catalogue.KindOf(f), Effect: f.Declared(),
+		Outcome: nemesis.Outcome{Shown: &nemesis.Shown{}}}
+	assert.Equal(t, nemesis.Effect{Files: faultspec.FilesIntact, Process: faultspec.ProcessUntouched,
+		Network: faultspec.NetworkIntact, Quorum: faultspec.QuorumKept}, catalogue.EffectOf(stored))
 
 	own.Effect.Files = "intakt"
 	_, err = own.Fault()
@@ -50,7 +54,7 @@ func TestCustomFaultDeclaresItsEffect(t *testing.T) {
 
 func TestKillsIncludesFaultsOutsideTheGroup(t *testing.T) {
 	for name, want := range map[string]bool{"kill-leader": true, "kill-node": true, "pause-leader": false} {
-		f, known := Find(name)
+		f, known := catalogue.Find(name)
 		assert.True(t, known, name)
 		assert.Equal(t, want, f.Kills(), name)
 	}

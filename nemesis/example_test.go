@@ -7,16 +7,17 @@ import (
 	"time"
 
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // Parse accepts the argument of --faults. Here one fault has a weight, and another has a parameter.
 func ExampleParse() {
-	faults, err := nemesis.Parse("kill-leader:3,loss=35%")
+	faults, err := catalogue.Parse("kill-leader:3,loss=35%")
 	if err != nil {
 		log.Fatal(err)
 	}
 	for _, f := range faults {
-		fmt.Printf("%s (%s)\n", nemesis.Spell(f), f.Class)
+		fmt.Printf("%s (%s)\n", catalogue.Spell(f), f.Class)
 	}
 	// Unordered output:
 	// kill-leader:3 (process)
@@ -26,7 +27,7 @@ func ExampleParse() {
 // A schedule depends only on the seed. Each fault is healed before the next one is injected, and every selected fault
 // gets a turn before any is repeated.
 func ExamplePlan() {
-	faults, err := nemesis.Parse("kill-leader,isolate-leader")
+	faults, err := catalogue.Parse("kill-leader,isolate-leader")
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -33,12 +33,12 @@ func (m Executor) Each(nodes []string, do func(id string) error) error {
 const (
 	// ProofTime is the timeout for verifying a fault, including retries.
 	ProofTime = 3 * time.Second
-	// measureTime is the timeout for a verification that sends thousands of datagrams.
-	measureTime = 6 * time.Second
+	// MeasureTime is the timeout for a verification that sends thousands of datagrams.
+	MeasureTime = 6 * time.Second
 	// ProofPause is the delay between verification attempts.
 	ProofPause = 100 * time.Millisecond
-	// healTime is the timeout for one attempt to heal a fault.
-	healTime = 20 * time.Second
+	// HealTime is the timeout for one attempt to heal a fault.
+	HealTime = 20 * time.Second
 )
 
 // Prove repeats attempt until it succeeds or ProofTime has passed.
@@ -81,9 +81,9 @@ func (m Executor) Healing(ctx context.Context) (context.Context, context.CancelF
 		return ctx, func() {}
 	}
 	if s, ok := m.Cluster.(cluster.Supervised); ok {
-		return context.WithTimeout(ctx, max(healTime, s.RestartTime()))
+		return context.WithTimeout(ctx, max(HealTime, s.RestartTime()))
 	}
-	return discard.WithTimeout(ctx, healTime)
+	return discard.WithTimeout(ctx, HealTime)
 }
 
 // Pause sleeps for d. It returns false if ctx was done first.

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// An exitTracker is a View that knows the leaders that have exited as planned, and that wait for the active fault.
-type exitTracker interface {
+// An ExitTracker is a View that knows the leaders that have exited as planned, and that wait for the active fault.
+type ExitTracker interface {
 	ExitedLeaders() []string
 	LeaderRestarted(node string)
 }
@@ -14,7 +14,7 @@ type exitTracker interface {
 // RestartExitedLeaders restarts the leaders that have exited as planned, except those in spared. The run leaves them
 // down while a fault is busy or has claimed their processes, so a fault that needs a quorum must call it.
 func (s *Scene) RestartExitedLeaders(ctx context.Context, spared ...string) error {
-	view, tracks := s.View.(exitTracker)
+	view, tracks := s.View.(ExitTracker)
 	if !tracks {
 		return nil
 	}

@@ -69,16 +69,36 @@ type Fault struct {
 	// undoes the part that was done.
 	Do func(ctx context.Context, s *Scene) (Installed, Outcome)
 
-	crash    *CrashFault // nil unless it uses crash points
-	custom   bool        // see Custom
-	commands bool        // it runs a user's commands
-	stalls   bool        // see Stalls
-	holds    bool        // see HoldsMessages
+	// Custom means that the system under test defines the fault. Its name then says nothing about it: a custom fault
+	// may have the name of a built-in one, which it replaces.
+	Custom bool
+	// Stalls means that it blocks the disk of a running node for as long as it is active, at a place that coup chooses.
+	// Many correct systems wait for such a node.
+	Stalls          bool
+	HoldsMessages   bool     // it holds messages, and delivers them after some event
+	UsesCrashPoints bool     // it acts at a crash point, or searches for one
+	Maintenance     string   // the maintenance operation that it performs, if any
+	Scenario        Scenario // the circumstances of that operation
 
-	maintenance *Maintenance // nil unless it performs a maintenance operation
-	scenario    Scenario
+	commands bool  // it runs a user's commands
+	configs  []any // see Configured; the latest comes first
+}
 
-	player *scriptPlayer // see RecordsActions
+// Configured returns the fault with a pointer to the configuration from which it was built. The package that implements
+// the fault reads it with [ConfigOf], in order to derive variants.
+func (f Fault) Configured(config any) Fault {
+	f.configs = append([]any{config}, f.configs...)
+	return f
+}
+
+// ConfigOf returns the fault's configuration of type T, or nil if it has none.
+func ConfigOf[T any](f Fault) *T {
+	for _, config := range f.configs {
+		if typed, ok := config.(*T); ok {
+			return typed
+		}
+	}
+	return nil
 }
 
 // Value describes the parameter of a fault, as in --faults loss=20%. The zero Value means that there is no parameter.
@@ -108,7 +128,7 @@ func (f Fault) Check(c cluster.Cluster) error {
 		return fmt.Errorf("%s needs at least %d nodes: this cluster has %d", f.Name, f.Minimum, n)
 	}
 	if f.Failpoints {
-		if err := toInject(c, f.Below); err != nil {
+		if err := ToInject(c, f.Below); err != nil {
 			return fmt.Errorf("%s needs %w", f.Name, err)
 		}
 	}
@@ -129,7 +149,7 @@ func (f Fault) Install(ctx context.Context, c cluster.Cluster, view View, rng Ra
 	if err := f.Check(c); err != nil {
 		return nil, Skipped(err)
 	}
-	leader, err := currentLeader(ctx, view)
+	leader, err := CurrentLeader(ctx, view)
 	if err != nil && !f.Leaderless {
 		return nil, Skipped(err)
 	}
@@ -156,9 +176,9 @@ func (f Fault) Requirements() string {
 	return text + f.Needs
 }
 
-// toInject is like an [Ability] that requires failpoints, or a machine that can break a part, which may be empty.
-func toInject(c cluster.Cluster, part cluster.Part) error {
-	if byMachine(c, part) {
+// ToInject is like an [Ability] that requires failpoints, or a machine that can break a part, which may be empty.
+func ToInject(c cluster.Cluster, part cluster.Part) error {
+	if ByMachine(c, part) {
 		return nil
 	}
 	err := failpointsOf(c)
@@ -168,9 +188,9 @@ func toInject(c cluster.Cluster, part cluster.Part) error {
 	return err
 }
 
-// byMachine reports whether the environment breaks part from outside the program, instead of through the program's
+// ByMachine reports whether the environment breaks part from outside the program, instead of through the program's
 // failpoints.
-func byMachine(c cluster.Cluster, part cluster.Part) bool {
+func ByMachine(c cluster.Cluster, part cluster.Part) bool {
 	m, ok := c.(cluster.MachineBreaker)
 	return ok && part != "" && m.ByMachine(part) == nil
 }
@@ -201,16 +221,27 @@ func Slots(faults ...Fault) (slots int) {
 	return slots
 }
 
-func (f Fault) inAll() bool { return !f.OnRequest && !f.Failpoints }
-
-// Custom reports whether the system under test defines the fault. Its name then says nothing about it: a custom fault
-// may have the name of a built-in one, which it replaces.
-func (f Fault) Custom() bool { return f.custom }
+// InAll reports whether the group "all" selects the fault.
+func (f Fault) InAll() bool { return !f.OnRequest && !f.Failpoints }
 
 // Kills reports whether the fault kills nodes, so that they lose their unsynced data if the run simulates power loss.
 func (f Fault) Kills() bool {
 	return slices.Contains(f.Groups, "kill") || f.HasEffect("kill") && f.Declared().Files == faultspec.FilesUnsynced
 }
 
-// targeted reports whether the fault's value selects its targets.
-func (f Fault) targeted() bool { return slices.Contains(f.Groups, "aimed") }
+// IsAimed reports whether the fault's value selects its targets.
+func (f Fault) IsAimed() bool { return slices.Contains(f.Groups, "aimed") }
+
+// Names returns the names of the faults.
+func Names(faults []Fault) (names []string) {
+	for _, f := range faults {
+		names = append(names, f.Name)
+	}
+	return names
+}
+
+// TornWriteStrategy is the strategy of the faults that cut the power in the middle of a write.
+const TornWriteStrategy = "torn write"
+
+// TearsWrites reports whether the fault cuts the power in the middle of a write.
+func (f Fault) TearsWrites() bool { return f.Strategy == TornWriteStrategy }

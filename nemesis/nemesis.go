@@ -1,13 +1,18 @@
-// Package nemesis injects faults into a cluster and heals them. It verifies both steps by observation, for example by
-// probing links or inspecting processes, and records the evidence in an [Outcome]. Identifiers call this verification
-// the proof.
+// Package nemesis defines faults, what they act on, and what they record. Injection and healing are both verified by
+// observation, for example by probing links or inspecting processes, and an [Outcome] holds the evidence. Identifiers
+// call this verification the proof.
 //
-// A [Fault] describes one kind of fault. The generic faults are listed in registry.go, and a system adds its own
-// through a [Product] or an [Own]. [Choose] parses a user's selection, [Plan] and [Overlapping] build schedules from
-// it, and [Fault.Install] injects one fault and returns an [Installed] that heals it. Faults that overlap coordinate
-// through [Claims].
+// A [Fault] describes one kind of fault. A system adds its own through a [Product] or an [Own]. [Plan] and
+// [Overlapping] build schedules, and [Fault.Install] injects one fault and returns an [Installed] that heals it. Faults
+// that overlap coordinate through [Claims]. Environments are accessed only through the interfaces of package cluster.
 //
-// The package accesses environments only through the capability interfaces of package cluster.
+// The built-in faults are in packages below this one, each of which imports only earlier ones:
+//   - primitive: single faults, such as a kill or a partition
+//   - reconfig: membership changes
+//   - crashfault: faults at crash points
+//   - maintenance: faults during maintenance operations
+//   - player: scripts, whose text package script parses, and package generator writes
+//   - catalogue: the list of all faults, and the user's selection
 package nemesis
 
 import (
@@ -196,7 +201,7 @@ type Event struct {
 	Abandoned bool `json:"abandoned,omitempty"`
 	// Opaque means that the fault consisted of several actions, of which only the sum is known.
 	Opaque bool `json:"opaque,omitempty"`
-	// Effect is what the fault declared. Use EffectOf, which also works before the event is stored.
+	// Effect is what the fault declared. Use catalogue.EffectOf, which also works before the event is stored.
 	Effect Effect `json:"effect,omitzero"`
 	Outcome
 }

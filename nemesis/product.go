@@ -27,13 +27,27 @@ type Damages struct {
 	OldCopy func(context.Context, *Scene) (Installed, Outcome)
 }
 
-var products []Product
+var (
+	products      []Product
+	productFaults []Fault
+)
 
 // Know registers a product, so that the names of its faults are recognized everywhere, including in the records of
 // earlier runs. Call it only from an init function.
 func Know(p Product) {
 	products = append(products, p)
-	every = append(every, p.Faults...)
+	productFaults = append(productFaults, p.Faults...)
+}
+
+// ProductFaults returns the faults of all registered products. The caller must not modify them.
+func ProductFaults() []Fault { return productFaults }
+
+// ProductRecipes returns the recipes of all registered products.
+func ProductRecipes() (all []Recipe) {
+	for _, p := range products {
+		all = append(all, p.Recipes()...)
+	}
+	return all
 }
 
 // A Trigger is an event at which a fault can be injected. The leader is held at the event until the fault is active.
@@ -71,4 +85,17 @@ func At(f Fault, event string) (Fault, error) {
 				f.Name, event)
 	}
 	return Triggers()[i].At(f), nil
+}
+
+// A Spoil returns a corrupted copy of content, which must not be empty, and a description of the corruption.
+type Spoil func(content []byte, rng Rand) (changed []byte, what string)
+
+// SystemDamages returns the system's own implementation of the corruption faults, or nil if the generic one applies.
+func SystemDamages(c cluster.Cluster) *Damages {
+	for _, p := range products {
+		if p.Damages != nil && p.Damages(c) != nil {
+			return p.Damages(c)
+		}
+	}
+	return nil
 }

@@ -1,14 +1,8 @@
 package nemesis
 
 import (
-	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
-
-	"coup/cluster"
-	"coup/internal/faultspec"
 )
 
 // A Recipe is a fixed sequence of faults, called steps. Each step is healed, and the cluster is given time to recover,
@@ -42,44 +36,6 @@ func (r Recipe) Takes() time.Duration {
 // stepTime estimates how long it takes to install and heal a step.
 const stepTime = 15 * time.Second
 
-// Recipes returns the built-in recipes and those of all registered products.
-func Recipes() []Recipe {
-	rolling := Recipe{
-		Name: "rolling-restart", Summary: "stop and restart each of five nodes in turn", Nodes: 5,
-		Hold: 3 * time.Second, Rest: 3 * time.Second, Graceful: true,
-	}
-	for i := range rolling.Nodes {
-		rolling.Steps = append(rolling.Steps, restart(fmt.Sprintf("n%d", i+1)))
-	}
-	all := []Recipe{rolling}
-	for _, p := range products {
-		all = append(all, p.Recipes()...)
-	}
-	return all
-}
-
-// FindRecipe returns the named recipe. If there is none, the error lists the available recipes.
-func FindRecipe(name string) (Recipe, error) {
-	if name != "" { // fast path: most runs have no recipe, and simulated runs call this often
-		for _, r := range Recipes() {
-			if r.Name == name {
-				return r, nil
-			}
-		}
-	}
-	return Recipe{}, noRecipe(name)
-}
-
-type noRecipe string
-
-func (name noRecipe) Error() string {
-	var names []string
-	for _, r := range Recipes() {
-		names = append(names, fmt.Sprintf("%s (%s)", r.Name, r.Summary))
-	}
-	return fmt.Sprintf("there is no recipe %q; use one of %s", string(name), strings.Join(names, ", "))
-}
-
 // Plan returns the recipe's schedule, starting at the given time. Only the order of the entries matters, because the
 // scheduler sets their actual times.
 func (r Recipe) Plan(at time.Duration) []Planned {
@@ -88,28 +44,4 @@ func (r Recipe) Plan(at time.Duration) []Planned {
 		plan = append(plan, Planned{ID: i + 1, Fault: step.Name, At: at, HealAt: at + r.Hold})
 	}
 	return plan
-}
-
-// restart returns a step that stops a node with SIGTERM. Healing restarts the node and waits until it has caught up.
-func restart(node string) Fault {
-	return Fault{
-		Name: "restart " + node, Summary: "stop " + node + " with SIGTERM and restart it", Class: ClassOther,
-		KeepsQuorum: true, Leaderless: true,
-		Effect: Effect{Files: faultspec.FilesIntact},
-		Uses:   []Ability{ToStop},
-		Suits: func(c cluster.Cluster) error {
-			if !slices.Contains(IDs(c), node) {
-				return fmt.Errorf("there is no %s", node)
-			}
-			return nil
-		},
-		Do: func(ctx context.Context, s *Scene) (Installed, Outcome) {
-			outcome := Outcome{Result: ResultInstalled, Targets: []string{node}}
-			down, after, err := StopNode(ctx, s.Cluster, node)
-			outcome.Processes = after
-			return Compose(s.Cluster, down).Then(func(ctx context.Context, _ *Outcome) error {
-				return s.AwaitCaughtUp(ctx, node)
-			}), outcome.Unless(err)
-		},
-	}
 }

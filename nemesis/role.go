@@ -1,9 +1,6 @@
 package nemesis
 
-import (
-	"slices"
-	"strings"
-)
+import "slices"
 
 // Role describes, for reports, the role that a fault's targets have at injection and what the fault does to them.
 type Role struct {
@@ -15,21 +12,6 @@ const (
 	RoleLeader   = "leader"
 	RoleFollower = "follower"
 )
-
-// RoleOf returns the role that the fault of an event targeted.
-func RoleOf(e Event) Role {
-	f := Recorded(e)
-	if !f.targeted() {
-		return f.Role
-	}
-	switch word, _, _ := strings.Cut(e.Aim, ":"); word {
-	case "leader", "leaders":
-		return Role{RoleLeader, f.Role.Did}
-	case "followers":
-		return Role{RoleFollower, f.Role.Did}
-	}
-	return Role{}
-}
 
 // Led returns the known leaders at the time that the fault chose its targets, highest term last.
 func (e Event) Led() []string {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"coup/nemesis/script"
 )
 
 // Planned is one entry of a schedule. Its times are relative to the start of the workload. The fault's random choices,
@@ -21,9 +23,9 @@ type Planned struct {
 	Fault  string        `json:"fault"`
 	At     time.Duration `json:"at"`
 	HealAt time.Duration `json:"heal_at"`
-	// CrashHits are the crash points of a recorded fault; see Fault.As.
+	// CrashHits are the crash points of a recorded fault; see catalogue.AsRecorded.
 	CrashHits *CrashHits `json:"crash_hits,omitempty"`
-	// Script, unless empty, is the script that [CombinationFault] or [ScriptFault] plays; see Steps.
+	// Script, unless empty, is the script that [player.CombinationFault] or [player.ScriptFault] plays; see Steps.
 	Script string `json:"script,omitempty"`
 	// Like, unless 0, takes the place of ID in the random choices; see Again.
 	Like int `json:"like,omitempty"`
@@ -106,8 +108,8 @@ func Plan(rng Rand, faults []Fault, t Timing) []Planned {
 	for slot := t.Start; len(faults) > 0; slot += t.Interval {
 		// Add jitter to both the start and the duration.
 		slack := t.Interval - t.Window
-		at := slot + portion(rng, slack/4)
-		window := t.Window - t.Window/8 + portion(rng, t.Window/4)
+		at := slot + Portion(rng, slack/4)
+		window := t.Window - t.Window/8 + Portion(rng, t.Window/4)
 		// The number of faults must depend only on the timing and not on the jitter, so the last fault may have to
 		// start earlier and be shorter.
 		latest := t.End - slack/4
@@ -130,8 +132,8 @@ func Plan(rng Rand, faults []Fault, t Timing) []Planned {
 	return nil
 }
 
-// portion returns a random duration in [0, d], in whole milliseconds.
-func portion(rng Rand, d time.Duration) time.Duration {
+// Portion returns a random duration in [0, d], in whole milliseconds.
+func Portion(rng Rand, d time.Duration) time.Duration {
 	return time.Duration(rng.IntN(int(d/time.Millisecond)+1)) * time.Millisecond
 }
 
@@ -148,3 +150,12 @@ func (p Planned) Retry(now time.Duration) (at time.Duration, ok bool) {
 func DrawTime(rng Rand, low, high time.Duration) time.Duration {
 	return low + time.Duration(rng.IntN(int((high-low)/time.Millisecond)))*time.Millisecond
 }
+
+// Steps returns the script that the entry plays. It is empty unless its fault records actions.
+func (p Planned) Steps() script.Script {
+	s, _ := script.Parse(p.Script) // without a valid script, the fault plays its own
+	return s
+}
+
+// Restarts reports whether the entry's script kills and restarts a node.
+func (p Planned) Restarts() bool { return p.Steps().Has(script.Crashes...) }

@@ -59,10 +59,10 @@ func (p Planned) Choices() int { return cmp.Or(p.Like, p.ID) }
 // AimedAt returns the fault with a preference for RoleLeader or RoleFollower; see [Scene.Prefer]. One of the
 // [MinorityPartitions] also takes the nodes to cut off, such as n1+n4. Anything else leaves the fault unchanged.
 func (f Fault) AimedAt(role string) Fault {
-	if side := parseNodeList(role); side != nil && slices.Contains(MinorityPartitions(len(side)), f.Name) {
+	if side := ParseNodeList(role); side != nil && slices.Contains(MinorityPartitions(len(side)), f.Name) {
 		f.Do = func(ctx context.Context, s *Scene) (Installed, Outcome) {
 			if f.Role.Is == RoleFollower && slices.Contains(side, s.Leader) {
-				side = aFollower(s)
+				side = AFollower(s)
 			}
 			return CutLinks(ctx, s.Cluster, side, Between(side, Without(IDs(s.Cluster), side...)))
 		}
@@ -76,8 +76,8 @@ func (f Fault) AimedAt(role string) Fault {
 	return f
 }
 
-// preferred returns the candidates with those of the preferred role first, and otherwise in the same order.
-func (s *Scene) preferred(candidates []string) []string {
+// Preferred returns the candidates with those of the preferred role first, and otherwise in the same order.
+func (s *Scene) Preferred(candidates []string) []string {
 	switch {
 	case !slices.Contains(candidates, s.Leader):
 	case s.Prefer == RoleLeader:

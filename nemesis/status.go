@@ -24,12 +24,12 @@ type Standing struct {
 }
 
 const (
-	// startTime is how long a node may take to start responding, or to catch up.
-	startTime = 20 * time.Second
-	// electionWait is how long a fault waits for a leader, in addition to the system's failover time.
-	electionWait = 3 * time.Second
-	// observeTime is the timeout of one status query.
-	observeTime = time.Second
+	// StartTime is how long a node may take to start responding, or to catch up.
+	StartTime = 20 * time.Second
+	// ElectionWait is how long a fault waits for a leader, in addition to the system's failover time.
+	ElectionWait = 3 * time.Second
+	// ObserveTime is the timeout of one status query.
+	ObserveTime = time.Second
 )
 
 // Status returns the status that a node reports, or an error if it does not respond within a second.
@@ -38,15 +38,15 @@ func (s *Scene) Status(ctx context.Context, node string) (Standing, error) {
 	if !can {
 		return Standing{}, errors.New("the nodes cannot be queried")
 	}
-	ctx, cancel := context.WithTimeout(ctx, observeTime)
+	ctx, cancel := context.WithTimeout(ctx, ObserveTime)
 	defer cancel()
 	return nodes.Ask(ctx, node)
 }
 
-// statusWithLeader is like Status. If the node knows no leader, it queries all nodes and then that node again.
+// StatusWithLeader is like Status. If the node knows no leader, it queries all nodes and then that node again.
 // Many systems report only each node's role, so a follower's leader is known only after the leader itself has been
 // queried.
-func (s *Scene) statusWithLeader(ctx context.Context, node string) (Standing, error) {
+func (s *Scene) StatusWithLeader(ctx context.Context, node string) (Standing, error) {
 	now, err := s.Status(ctx, node)
 	if err != nil || now.Leader != "" || !cluster.TraitsOf(s.Cluster).Leader {
 		return now, err
@@ -57,7 +57,7 @@ func (s *Scene) statusWithLeader(ctx context.Context, node string) (Standing, er
 
 // AwaitResponse waits for a node to respond, for up to startTime or the time that the system declares.
 func (s *Scene) AwaitResponse(ctx context.Context, node string) error {
-	ctx, cancel := context.WithTimeout(ctx, max(startTime, cluster.TraitsOf(s.Cluster).Start))
+	ctx, cancel := context.WithTimeout(ctx, max(StartTime, cluster.TraitsOf(s.Cluster).Start))
 	defer cancel()
 	return Eventually(ctx, ProofPause, func() error {
 		_, err := s.Status(ctx, node)
@@ -69,11 +69,11 @@ func (s *Scene) AwaitResponse(ctx context.Context, node string) error {
 // knew to be committed at the time of the call. Conditions that the system does not report are skipped.
 func (s *Scene) AwaitCaughtUp(ctx context.Context, node string) error {
 	t := cluster.TraitsOf(s.Cluster)
-	ctx, cancel := context.WithTimeout(ctx, max(startTime, t.Start)+t.Failover+t.Restart(len(s.Cluster.Nodes())))
+	ctx, cancel := context.WithTimeout(ctx, max(StartTime, t.Start)+t.Failover+t.Restart(len(s.Cluster.Nodes())))
 	defer cancel()
-	committed := catchup.Target(s.committed(ctx))
+	committed := catchup.Target(s.Committed(ctx))
 	return Eventually(ctx, ProofPause, func() error {
-		now, err := s.statusWithLeader(ctx, node)
+		now, err := s.StatusWithLeader(ctx, node)
 		if err == nil && (!committed.Reached(now.Applied) || now.Leader == "" && t.Leader) {
 			err = fmt.Errorf("%s has applied %d of %d, and its leader is %q", node, now.Applied, committed, now.Leader)
 		}
@@ -81,8 +81,8 @@ func (s *Scene) AwaitCaughtUp(ctx context.Context, node string) error {
 	})
 }
 
-// committed returns the highest commit index that a node reports, or 0.
-func (s *Scene) committed(ctx context.Context) (index uint64) {
+// Committed returns the highest commit index that a node reports, or 0.
+func (s *Scene) Committed(ctx context.Context) (index uint64) {
 	for _, id := range IDs(s.Cluster) {
 		if now, err := s.Status(ctx, id); err == nil {
 			index = max(index, now.Commit)
@@ -95,7 +95,7 @@ func (s *Scene) committed(ctx context.Context) (index uint64) {
 func (s *Scene) AwaitLeaderOtherThan(ctx context.Context, patience time.Duration, former ...string) (leader string) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	_ = Eventually(ctx, 2*leaderPollInterval, func() error {
+	_ = Eventually(ctx, 2*LeaderPollInterval, func() error {
 		leaders := Without(s.View.Leaders(ctx), former...)
 		if len(leaders) == 0 {
 			return ErrNoLeader
@@ -105,3 +105,6 @@ func (s *Scene) AwaitLeaderOtherThan(ctx context.Context, patience time.Duration
 	})
 	return leader
 }
+
+// LeaderPollInterval is the interval of polling for a leader. It is short compared with an election.
+const LeaderPollInterval = 15 * time.Millisecond

@@ -2,8 +2,8 @@ package nemesis
 
 import "coup/internal/faultspec"
 
-// noRollback introduces the part of a healed upgrade's Reason that explains why it was not rolled back.
-const noRollback = "the upgrade cannot be rolled back, so all nodes keep the second program: "
+// NoRollback introduces the part of a healed upgrade's Reason that explains why it was not rolled back.
+const NoRollback = "the upgrade cannot be rolled back, so all nodes keep the second program: "
 
 // StepError takes the outcome of healing a periodic fault and returns the error of a step that failed while the fault
 // was active. It returns "" if no step failed, or if the fault is not healed.
@@ -23,9 +23,4 @@ func (o Outcome) ShutdownHung() bool {
 		return *o.HungShutdown
 	}
 	return faultspec.IsHungShutdown(o.Reason)
-}
-
-// StoppedCleanly reports whether the event shows that the program can stop cleanly on its signal.
-func (e Event) StoppedCleanly() bool {
-	return e.CleanShutdown || e.Result == ResultInstalled && Recorded(e).uses(ToStop)
 }

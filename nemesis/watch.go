@@ -32,8 +32,8 @@ type WatchedNode struct {
 	Served    time.Duration // the same for any operation but a local read
 }
 
-// node returns what is known about a node, which may be nothing.
-func (w Watch) node(id string) WatchedNode {
+// Node returns what is known about a node, which may be nothing.
+func (w Watch) Node(id string) WatchedNode {
 	for _, n := range w.Nodes {
 		if n.ID == id {
 			return n
@@ -42,8 +42,8 @@ func (w Watch) node(id string) WatchedNode {
 	return WatchedNode{ID: id}
 }
 
-// leader returns the node with the highest term that has claimed to lead since a time, or "". It ignores except.
-func (w Watch) leader(since time.Duration, except string) string {
+// Leader returns the node with the highest term that has claimed to lead since a time, or "". It ignores except.
+func (w Watch) Leader(since time.Duration, except string) string {
 	var best WatchedNode
 	for _, n := range w.Nodes {
 		if n.Role == RoleLeader && n.Asked >= since && n.ID != except && (best.ID == "" || n.Term > best.Term) {
@@ -61,9 +61,9 @@ func (w Watch) applied() (index uint64) {
 	return index
 }
 
-// caughtUp reports whether a node has all that the cluster had at an earlier time.
-func (w Watch) caughtUp(node string, earlier Watch) bool {
-	n := w.node(node)
+// CaughtUp reports whether a node has all that the cluster had at an earlier time.
+func (w Watch) CaughtUp(node string, earlier Watch) bool {
+	n := w.Node(node)
 	if n.Applied == 0 { // an index says more, because a node may pass requests on to the leader
 		return n.Served > earlier.Now
 	}

@@ -9,7 +9,8 @@ import (
 
 	"coup/cluster"
 	"coup/history"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/maintenance"
 	"coup/nemesis/witness"
 	"coup/workload"
 )
@@ -80,12 +81,12 @@ func (m Maintenance) validate() error {
 			return fmt.Errorf("the workload %s has no maintenance operations: remove it from the workloads", name)
 		}
 	}
-	return m.forNemesis().Validate()
+	return catalogue.ValidateMaintenance(m.forNemesis())
 }
 
-func (m Maintenance) forNemesis() nemesis.Maintenance {
-	n := nemesis.Maintenance{Name: m.Name, On: m.On, Blocks: m.Blocks, Timeout: m.Timeout, Command: m.Command,
-		Operation: m.Operation, Workloads: m.Workloads, MinNodes: m.MinNodes}
+func (m Maintenance) forNemesis() maintenance.Operation {
+	n := maintenance.Operation{Name: m.Name, On: m.On, Blocks: m.Blocks, Timeout: m.Timeout, Command: m.Command,
+		F: m.Operation, Workloads: m.Workloads, MinNodes: m.MinNodes}
 	if m.Do != nil {
 		n.Request = m.request
 	}

@@ -19,7 +19,7 @@ import (
 	"coup/internal/command/testbed"
 	"coup/internal/run/runner"
 	"coup/internal/spec"
-	"coup/nemesis"
+	"coup/nemesis/crashfault"
 	"coup/systems"
 	"coup/systems/findings"
 	"coup/systems/raftnode"
@@ -73,7 +73,7 @@ func (a *app) describeCell(c *batch.Cell, cmd *cobra.Command) (err error) {
 		planned.Options, planned.Faults = run.Options, chosen.Selection.Faults()
 		c.CrashPoints = cmd.Name() == "run" && environment != testbed.Simulator && environment != testbed.Docker &&
 			system.Traits().Attached == nil && run.Options.Recipe == "" &&
-			slices.ContainsFunc(chosen.Selection.Faults(), nemesis.Fault.UsesCrashImages)
+			slices.ContainsFunc(chosen.Selection.Faults(), crashfault.UsesImages)
 	} else if system, err = a.FindSystem(cmp.Or(name, raftnode.Name)); err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"coup/internal/command/scaffold"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftlab/commands"
 	"coup/raftlab/sim"
 	"coup/systems/builtin"
@@ -31,7 +32,7 @@ func (a *app) choices() map[string]func() []string {
 			return names
 		},
 		"recipe": func() (names []string) {
-			for _, r := range nemesis.Recipes() {
+			for _, r := range catalogue.Recipes() {
 				names = append(names, r.Name)
 			}
 			return names
@@ -118,7 +119,7 @@ func completeFaults(_ *cobra.Command, _ []string, typed string) (lists []string,
 	if strings.HasPrefix(typed[len(before):], "-") {
 		before += "-"
 	}
-	for _, name := range append(faultNames(), nemesis.Groups()...) {
+	for _, name := range append(faultNames(), catalogue.Groups()...) {
 		if !slices.Contains(strings.Split(before, ","), name) {
 			lists = append(lists, before+name)
 		}
@@ -127,7 +128,7 @@ func completeFaults(_ *cobra.Command, _ []string, typed string) (lists []string,
 }
 
 func faultNames() []string {
-	return nemesis.Names(append(nemesis.Every(), nemesis.Ambient()...))
+	return nemesis.Names(append(catalogue.Every(), catalogue.Ambient()...))
 }
 
 // mostRuns is the maximum number of runs offered as completions.

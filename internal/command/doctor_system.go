@@ -17,7 +17,7 @@ import (
 	"coup/internal/command/testbed"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
-	"coup/nemesis"
+	"coup/nemesis/reconfig"
 )
 
 // diagnosisVariable passes what doctor has found so far to its execution inside the environment.
@@ -67,9 +67,9 @@ func (a *app) examineSystem(cmd *cobra.Command, t *terminal.Terminal, system, en
 // examine executes the planned run, adds its checks to found, and returns its directory.
 func (f *runFlags) examine(stopCtx, killCtx context.Context, e testbed.Environment, t *terminal.Terminal,
 	found *diagnosis) (dir string, err error) {
-	var trial []nemesis.TrialStep
+	var trial []reconfig.TrialStep
 	t.Step(runner.Step{Name: "try " + found.System + " in " + e.Name, State: runner.StepBegan})
-	conclusion, err := f.Examine(stopCtx, killCtx, e, func(step nemesis.TrialStep) { trial = append(trial, step) })
+	conclusion, err := f.Examine(stopCtx, killCtx, e, func(step reconfig.TrialStep) { trial = append(trial, step) })
 	if err = cmp.Or(stopCtx.Err(), err); err != nil {
 		return "", err
 	}

@@ -11,7 +11,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge/rules"
 	"coup/internal/plaintext"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 func (a *app) newExplain() *cobra.Command {
@@ -82,7 +82,7 @@ func meaningsOf(name string) (meanings []rules.Rule, err error) {
 	if len(meanings) > 0 {
 		return meanings, nil
 	}
-	if _, err := nemesis.Parse(name); err == nil {
+	if _, err := catalogue.Parse(name); err == nil {
 		return nil, cli.Usagef("%s selects faults: see `coup faults %s`", name, format.Quote(name))
 	}
 	if meant := plaintext.DidYouMean(name, ruleNames()); meant != "" {

@@ -15,6 +15,7 @@ import (
 	"coup/internal/docgen"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/nemesis/faultdoc"
 	"coup/systems"
 	"coup/systems/builtin"
@@ -132,19 +133,19 @@ faults.
 func chosenFaults(names []string, own []nemesis.Fault) (faults []nemesis.Fault, whole bool, err error) {
 	if len(names) == 0 {
 		// One fault stands for each maintenance operation. Naming the operation lists the others.
-		own = slices.DeleteFunc(nemesis.CustomAmong(own),
-			func(f nemesis.Fault) bool { return f.Maintenance() != "" && f.Scenario() != nemesis.UnderLoad })
-		return slices.DeleteFunc(slices.Concat(nemesis.Every(), own, nemesis.Ambient()), func(f nemesis.Fault) bool {
-			return !f.Custom() && f.Maintenance() == "" && slices.Contains(nemesis.Names(own), f.Name)
+		own = slices.DeleteFunc(catalogue.CustomAmong(own),
+			func(f nemesis.Fault) bool { return f.Maintenance != "" && f.Scenario != nemesis.UnderLoad })
+		return slices.DeleteFunc(slices.Concat(catalogue.Every(), own, catalogue.Ambient()), func(f nemesis.Fault) bool {
+			return !f.Custom && f.Maintenance == "" && slices.Contains(nemesis.Names(own), f.Name)
 		}), false, nil
 	}
 	whole = true
 	for _, name := range names {
-		chosen, err := nemesis.Choose(name, own...)
+		chosen, err := catalogue.Choose(name, own...)
 		if err != nil {
 			return nil, false, err
 		}
-		whole = whole && !nemesis.IsGroup(strings.ToLower(name)) &&
+		whole = whole && !catalogue.IsGroup(strings.ToLower(name)) &&
 			(len(chosen.Faults()) == 1 || !chosen.OnlyMaintains())
 		faults = append(append(faults, chosen.Faults()...), chosen.Ambient()...)
 	}
@@ -179,21 +180,21 @@ func printFaultGroups(t *terminal.Terminal) {
 		}
 	}
 	var groups, events [][2]string
-	for _, group := range nemesis.Groups() {
+	for _, group := range catalogue.Groups() {
 		if group == cli.AllFaults {
 			continue
 		}
 		var names []string
-		for _, f := range nemesis.Every() {
-			if slices.Contains(nemesis.GroupsOf(f), group) {
+		for _, f := range catalogue.Every() {
+			if slices.Contains(catalogue.GroupsOf(f), group) {
 				names = append(names, f.Name)
 			}
 		}
 		groups = append(groups, [2]string{group, strings.Join(names, ", ")})
 	}
 	var excluded []string
-	for _, f := range nemesis.Every() {
-		if !slices.Contains(nemesis.GroupsOf(f), cli.AllFaults) {
+	for _, f := range catalogue.Every() {
+		if !slices.Contains(catalogue.GroupsOf(f), cli.AllFaults) {
 			excluded = append(excluded, f.Name)
 		}
 	}
@@ -204,7 +205,7 @@ func printFaultGroups(t *terminal.Terminal) {
 	}
 	list("events, as in kill-leader@fsync", 24, events)
 	var recipes [][2]string
-	for _, r := range nemesis.Recipes() {
+	for _, r := range catalogue.Recipes() {
 		recipes = append(recipes, [2]string{r.Name, r.Summary})
 	}
 	list("recipes, for --recipe", 31, recipes)

@@ -15,6 +15,7 @@ import (
 	"coup/internal/campaign/batch"
 	"coup/internal/campaign/knownbugs"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems"
 	"coup/systems/file"
 )
@@ -67,7 +68,7 @@ func TestCommandsInDocsAreUpToDate(t *testing.T) {
 					own = systems.Faults(system)
 				}
 			}
-			_, err := nemesis.Choose(faults.Value.String(), own...)
+			_, err := catalogue.Choose(faults.Value.String(), own...)
 			require.NoError(t, err, c[0])
 		}
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftlab/hunt"
 )
 
@@ -20,7 +20,7 @@ func TestEveryVariantIsARun(t *testing.T) {
 			require.NoError(t, f.parse(cmd))
 			chosen, err := f.faults.Choose()
 			require.NoError(t, err)
-			faults, err := nemesis.Parse(chosen.List)
+			faults, err := catalogue.Parse(chosen.List)
 			require.NoError(t, err)
 			for f.Options.Seed = 0; f.Options.Seed < 300; f.Options.Seed++ {
 				require.NoError(t, f.Options.Validate(faults), "seed %d, on a kernel that has it all", f.Options.Seed)

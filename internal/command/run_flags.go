@@ -17,7 +17,7 @@ import (
 	"coup/internal/plaintext"
 	"coup/internal/results/failurerecord"
 	"coup/internal/run/runner"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/workload"
 )
 
@@ -77,7 +77,7 @@ finds the fewest faults that cause it.`,
 	}
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		if strings.HasSuffix(err.Error(), "--recipe") {
-			_, none := nemesis.FindRecipe("")
+			_, none := catalogue.FindRecipe("")
 			return fmt.Errorf("%w: %w", err, none)
 		}
 		return flagError(cmd, err)
@@ -87,7 +87,7 @@ finds the fewest faults that cause it.`,
 	f.bindCommon(flags, testbed.Any)
 	f.app.bindEndpoints(flags)
 	o := &f.Options
-	f.faults.List = nemesis.Default
+	f.faults.List = catalogue.Default
 	f.bindFaults(flags)
 	flags.StringVar(&f.faults.UpgradeTo, "upgrade-to", "",
 		"target `version` of the fault rolling-upgrade: a release such as etcd@v3.7.4, another system file, or the path of a binary")

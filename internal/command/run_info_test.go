@@ -12,7 +12,7 @@ import (
 	"coup/internal/results/failurerecord"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems/file"
 )
 
@@ -23,7 +23,7 @@ func plannedInfo(t *testing.T, text, faults string, nodes int) (info rundir.Info
 	require.NoError(t, os.WriteFile("coup.toml", []byte(minimalSystem+text), 0o644))
 	system, err := file.Read("coup.toml")
 	require.NoError(t, err)
-	chosen, err := nemesis.Choose(faults, system.Faults()...)
+	chosen, err := catalogue.Choose(faults, system.Faults()...)
 	require.NoError(t, err)
 	s := runner.Setup{Options: runner.Defaults(), System: system, Faults: chosen.Faults(), Version: "1.2.3"}
 	s.Options.Nodes = nodes

@@ -12,7 +12,8 @@ import (
 	"coup/internal/run/plan"
 	"coup/internal/run/runner"
 	"coup/internal/spec"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/primitive"
 	"coup/raftlab/commands"
 	"coup/systems"
 	"coup/systems/declaration"
@@ -55,7 +56,7 @@ func (f *runFlags) parse(cmd *cobra.Command) (err error) {
 	if f.faultsFile != "" && !f.app.Endpoints.Given() {
 		return cli.Usagef("--faults-file applies only with --endpoints: select faults with --faults")
 	}
-	if f.faults.List == nemesis.Default && !cmd.Flags().Changed("faults") {
+	if f.faults.List == catalogue.Default && !cmd.Flags().Changed("faults") {
 		f.faults.List = defaultFaults(cmd)
 	}
 	if err := f.readFaults(cmd); err != nil {
@@ -111,9 +112,9 @@ func (f *runFlags) fit(cmd *cobra.Command, e testbed.Environment) error {
 func defaultFaults(cmd *cobra.Command) string {
 	switch {
 	case specOf(cmd).Value("upgrade-to") != "":
-		return cli.AllFaults + "," + nemesis.RollingUpgrade
+		return cli.AllFaults + "," + primitive.RollingUpgrade
 	case fixedScheduleFlag(cmd) == "":
-		return nemesis.Default
+		return catalogue.Default
 	case cmd.Name() == "soak":
 		return soakFaults
 	}

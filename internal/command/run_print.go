@@ -14,6 +14,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems/file"
 	"coup/systems/raftnode"
 )
@@ -63,7 +64,7 @@ func (f *runFlags) limits(t *terminal.Terminal) {
 }
 
 // skippedInBrief names or counts the skipped faults in one line.
-func skippedInBrief(left []nemesis.LeftOut) string {
+func skippedInBrief(left []catalogue.LeftOut) string {
 	var names []string
 	for _, l := range left {
 		names = append(names, l.Fault.Name)
@@ -155,14 +156,14 @@ func printHeader(t *terminal.Terminal, cmd *cobra.Command, o runner.Options, why
 }
 
 // printSkipped prints the skipped faults.
-func printSkipped(t *terminal.Terminal, left []nemesis.LeftOut) {
+func printSkipped(t *terminal.Terminal, left []catalogue.LeftOut) {
 	for _, line := range explain(left) {
 		t.Wrapf("%s", line)
 	}
 }
 
 // explain returns one line for each reason why faults were skipped, with the names of those faults.
-func explain(left []nemesis.LeftOut) (lines []string) {
+func explain(left []catalogue.LeftOut) (lines []string) {
 	names := map[string][]string{}
 	var reasons []string
 	for _, l := range left {

@@ -10,6 +10,7 @@ import (
 	"coup/internal/command/scaffold"
 	"coup/internal/command/terminal"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems/file"
 	"coup/systems/raftnode"
 )
@@ -19,10 +20,10 @@ func TestOnlyADryRunListsManyFaults(t *testing.T) {
 		f := testApp().newRunFlags()
 		cmd := f.command()
 		require.NoError(t, cmd.ParseFlags(arguments))
-		all := nemesis.Every()
+		all := catalogue.Every()
 		f.Options.Faults = nemesis.Names(all[:20])
 		for _, fault := range all[20:40] {
-			f.Skipped = append(f.Skipped, nemesis.LeftOut{Fault: fault, Reason: os.ErrPermission})
+			f.Skipped = append(f.Skipped, catalogue.LeftOut{Fault: fault, Reason: os.ErrPermission})
 		}
 		var out strings.Builder
 		printer := terminal.New(os.Stdout, "coup")
@@ -37,7 +38,7 @@ func TestOnlyADryRunListsManyFaults(t *testing.T) {
 	require.LessOrEqual(t, strings.Count(short, "\n"), 6, short)
 	long := strings.Join(strings.Fields(plan("--dry-run")), " ")
 	require.Contains(t, long, os.ErrPermission.Error())
-	for _, name := range nemesis.Names(nemesis.Every()[:40]) {
+	for _, name := range nemesis.Names(catalogue.Every()[:40]) {
 		require.Contains(t, long, name)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"coup/internal/spec"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 const (
@@ -28,7 +28,7 @@ func (f *runFlags) readFaults(cmd *cobra.Command) error {
 		_, err := f.chooseFaults()
 		return err
 	}
-	recipe, err := nemesis.FindRecipe(o.Recipe)
+	recipe, err := catalogue.FindRecipe(o.Recipe)
 	if err != nil {
 		return fmt.Errorf("--recipe: %w", err)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // A run that has no time for most fault types must say so in every output, also when it is checked again.
@@ -44,7 +44,7 @@ func TestEveryOutputStatesTheScope(t *testing.T) {
 }
 
 func TestPowerOffNeedsLossOfUnsyncedWrites(t *testing.T) {
-	faults, err := nemesis.Parse("power-off")
+	faults, err := catalogue.Parse("power-off")
 	require.NoError(t, err)
 	o := runner.Defaults()
 	o.LoseUnsynced = true

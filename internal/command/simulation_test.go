@@ -10,7 +10,7 @@ import (
 	"coup/docker"
 	"coup/internal/command/cli"
 	"coup/internal/command/testbed"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftlab/sim"
 	"coup/raftlab/sweep"
 	"coup/systems/raftnode"
@@ -45,7 +45,7 @@ func TestAmbientFaultsAreChosenAsOthers(t *testing.T) {
 
 // Catches a printed command line that does not reproduce the failed run.
 func TestTheCommandOfARunIsThatRun(t *testing.T) {
-	possible, err := nemesis.Parse("all,-half-open,loss=7%,split:2")
+	possible, err := catalogue.Parse("all,-half-open,loss=7%,split:2")
 	require.NoError(t, err)
 	o := sweep.Options{MinNodes: 3, MaxNodes: 7, Faults: possible, Troubles: sim.Troubles(), Ops: sweep.DefaultOps}
 	for seed := range uint64(200) {

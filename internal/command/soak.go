@@ -21,7 +21,7 @@ import (
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/internal/spec"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems"
 )
 
@@ -67,7 +67,7 @@ indefinitely: it resumes its latest soak, or starts a new one if that soak has f
 	groupFlags(cmd)
 	f.bindCommon(flags, testbed.Real)
 	a.bindEndpoints(flags)
-	f.faults.List = nemesis.Default
+	f.faults.List = catalogue.Default
 	f.bindFaults(flags)
 	flags.IntVar(&o.Nodes, "nodes", o.Nodes, "number of nodes")
 	flags.DurationVar(&o.Duration, "duration", o.Duration, "total length of the soak")

@@ -14,7 +14,7 @@ import (
 	"coup/internal/command/terminal"
 	"coup/internal/run/runner"
 	"coup/internal/spec"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems/raftnode"
 )
 
@@ -63,7 +63,7 @@ func (f *sweepFlags) planRaftnode(cmd *cobra.Command) (p sweepPlan, err error) {
 	if err != nil {
 		return p, err
 	}
-	var left []nemesis.LeftOut
+	var left []catalogue.LeftOut
 	p.Series, left, err = launch.RaftnodeSeries(cmd.Context(), e, *o, chosen.Selection, f.app.raftnodeSuffix())
 	p.name, f.FaultList = raftnode.Name, chosen.List
 	p.printLimits = func(t *terminal.Terminal) { printSkipped(t, left) }

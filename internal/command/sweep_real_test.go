@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftlab/sim"
 	"coup/raftlab/sweep"
 )
@@ -15,7 +15,7 @@ import (
 // fault.
 func TestRealRunsAreChosenFromTheSeed(t *testing.T) {
 	s := sweep.Real{
-		Environment: "netns", MinNodes: 3, MaxNodes: 5, Faults: nemesis.All(), Ops: 9000,
+		Environment: "netns", MinNodes: 3, MaxNodes: 5, Faults: catalogue.All(), Ops: 9000,
 		DryRun: func(nodes int) cluster.Cluster { return sim.DryRun(nodes) },
 	}
 	seen := map[string]bool{}

@@ -10,15 +10,17 @@ import (
 	"coup/internal/command/cli"
 	"coup/internal/command/testbed"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/reconfig"
 	"coup/systems"
 	"coup/workload"
 )
 
 func (a *app) newVerify() *cobra.Command {
 	f := a.newRunFlags()
-	f.faults.List = nemesis.Default + "," + verifyFaults
+	f.faults.List = catalogue.Default + "," + verifyFaults
 	// If the system or the chosen environment cannot change members, the run reports the fault as untested.
-	reconfig, _ := nemesis.Find(nemesis.ConcurrentReconfig)
+	reconfig, _ := catalogue.Find(reconfig.ConcurrentReconfig)
 	f.IfPossible = []nemesis.Fault{reconfig}
 	f.Options.Name, f.verifies = "verify", true
 	f.noBackground = true // they would excuse an outage during the required faults

@@ -10,6 +10,8 @@ import (
 	"coup/internal/command/testbed"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/reconfig"
 )
 
 func TestVerifyCannotPassInASimulatorThatWasNotAskedFor(t *testing.T) {
@@ -17,7 +19,7 @@ func TestVerifyCannotPassInASimulatorThatWasNotAskedFor(t *testing.T) {
 	cmd := f.command()
 	cmd.SetContext(t.Context())
 	require.NoError(t, cmd.ParseFlags([]string{"--nodes", "5", "--env", testbed.Simulator}))
-	reconfig, _ := nemesis.Find(nemesis.ConcurrentReconfig)
+	reconfig, _ := catalogue.Find(reconfig.ConcurrentReconfig)
 	f.IfPossible = []nemesis.Fault{reconfig}
 	e, err := f.chooseEnvironment(cmd)
 	require.NoError(t, err)

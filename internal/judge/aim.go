@@ -10,6 +10,7 @@ import (
 
 	"coup/checker/record"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // aim sets Missed on each fault that was meant for a leader or a follower and hit a node in the other role. It uses the
@@ -30,7 +31,7 @@ func aim(faults []record.Fault, events []nemesis.Event, observations []record.Ob
 			f.Missed = c.Missed
 		}
 		f.Missed = cmp.Or(f.Missed, untestedAtHealing[f.ID])
-		role := nemesis.RoleOf(events[at])
+		role := catalogue.RoleOf(events[at])
 		if role.Is == "" || f.Attempt == record.Skipped || len(f.Targets) == 0 {
 			continue
 		}

@@ -7,12 +7,13 @@ import (
 
 	"coup/cluster/crashpoint"
 	"coup/nemesis"
+	"coup/nemesis/crashfault"
 )
 
 // Catches a power loss that the checkers do not learn of, because the node was not the one that reached the point.
 func TestAFaultListsAllItsPowerLosses(t *testing.T) {
 	for scope, others := range map[crashpoint.Scope]bool{"": false, crashpoint.Majority: true} {
-		e := nemesis.Event{Fault: nemesis.CrashPointSearch, Phase: nemesis.Install}
+		e := nemesis.Event{Fault: crashfault.SearchName, Phase: nemesis.Install}
 		e.TriggerKills = []string{"n1"}
 		e.CrashPoint = &nemesis.CrashPoint{Node: "n2", Scope: scope, Hit: &crashpoint.Hit{Point: "fsync log"}}
 		f := Installed(e)

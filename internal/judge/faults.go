@@ -11,6 +11,8 @@ import (
 	"coup/internal/judge/proof"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
 )
 
 // JoinFaults pairs each fault's install and heal events, and returns the faults in the order in which they started. If
@@ -56,12 +58,12 @@ func JoinFaults(events []nemesis.Event) (faults []record.Fault, err error) {
 
 // Installed returns the fault as known from its install event alone, whatever the event's result.
 func Installed(e nemesis.Event) record.Fault {
-	fault := nemesis.Recorded(e)
+	fault := catalogue.Recorded(e)
 	f := record.Fault{
 		ID: e.ID, Name: e.Fault, Class: fault.Class, Targets: e.Targets, Attempt: record.Attempt(e.Result),
 		Healing: record.Unhealed, Reason: e.Reason, Breach: e.Breach, Begun: e.Start, From: e.End, To: record.Never,
 		Cleared: record.Never,
-		Clocks:  clocks(e.Clocks), Brief: e.Brief, Effect: nemesis.EffectOf(e), TriggerKills: e.TriggerKills,
+		Clocks:  clocks(e.Clocks), Brief: e.Brief, Effect: catalogue.EffectOf(e), TriggerKills: e.TriggerKills,
 		Routine: fault.Class == nemesis.ClassOperator && len(e.Maintenance) > 0, IntactUntil: e.IntactUntil,
 		HungShutdown: e.ShutdownHung(), Abandoned: e.Abandoned, RestartedFirst: e.RestartedFirst,
 	}
@@ -75,7 +77,7 @@ func Installed(e nemesis.Event) record.Fault {
 			}
 		}
 	}
-	f.Lost, f.CrashHits, f.Custom = lost(e.Processes), crashHits(e), fault.Custom()
+	f.Lost, f.CrashHits, f.Custom = lost(e.Processes), crashHits(e), fault.Custom
 	if f.Custom && e.Shown != nil {
 		f.Scripted, f.Held = true, e.Shown.Lasts
 	}
@@ -90,7 +92,7 @@ func Installed(e nemesis.Event) record.Fault {
 	}
 	f.Voters = votersOf(e)
 	f.Membership, f.Isolation = e.Membership, record.Span(e.Isolation)
-	f.MayNotTakeEffect = fault.Races || fault.DiscardsUnsynced() || fault.RecordsActions()
+	f.MayNotTakeEffect = fault.Races || fault.DiscardsUnsynced() || player.RecordsActions(fault)
 	f.QuorumProven, f.Connections = e.Quorum != nil, e.Connections != nil
 	if f.QuorumProven {
 		f.QuorumVoters = e.Quorum.Voters
@@ -98,7 +100,7 @@ func Installed(e nemesis.Event) record.Fault {
 	}
 	// message faults affect no node or link as a whole
 	nothing := len(f.Down)+len(f.Cut) == 0 && f.Class != nemesis.ClassMessages
-	role := nemesis.RoleOf(e)
+	role := catalogue.RoleOf(e)
 	if role.Is != "" && len(e.Led()) == 0 && e.Result != nemesis.ResultSkipped {
 		f.Did = role.Did
 	}

@@ -10,6 +10,7 @@ import (
 	"coup/history"
 	"coup/internal/format"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // addMaintenance adds the maintenance calls of an event, and the periods in which they were allowed to block a node.
@@ -17,7 +18,7 @@ func addMaintenance(f *record.Fault, e nemesis.Event) {
 	for _, c := range e.Maintenance {
 		if !c.Unsent && e.Combination == nil { // the faults of a combination explain a refusal
 			f.Maintenance = append(f.Maintenance, record.MaintenanceCall{Span: record.Span{From: c.Start, To: c.End},
-				Operation: nemesis.Recorded(e).Maintenance(), Node: c.Node, Succeeded: c.Outcome == history.OK,
+				Operation: catalogue.Recorded(e).Maintenance, Node: c.Node, Succeeded: c.Outcome == history.OK,
 				Error: c.Error, Retry: c.Retry, NoEffect: c.NoEffect})
 		}
 		if c.MayBlock > 0 {
@@ -32,7 +33,7 @@ func untestedMaintenance(events []nemesis.Event) (notes []string) {
 	calls := map[string][]nemesis.MaintenanceCall{}
 	for _, e := range events {
 		if len(e.Maintenance) > 0 && e.Combination == nil {
-			operation := nemesis.Recorded(e).Maintenance()
+			operation := catalogue.Recorded(e).Maintenance
 			calls[operation] = append(calls[operation], e.Maintenance...)
 		}
 	}

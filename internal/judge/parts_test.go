@@ -10,6 +10,7 @@ import (
 	"coup/cluster"
 	"coup/internal/judge/actions"
 	"coup/nemesis"
+	"coup/nemesis/player"
 )
 
 func TestAnActionOfARoundIsNeitherSkippedNorTested(t *testing.T) {
@@ -22,7 +23,7 @@ func TestAnActionOfARoundIsNeitherSkippedNorTested(t *testing.T) {
 }
 
 func TestHeldMessagesAreAnActionOnTheirReceiver(t *testing.T) {
-	held := nemesis.Event{Fault: nemesis.CombinationFault, Phase: nemesis.Install}
+	held := nemesis.Event{Fault: player.CombinationFault, Phase: nemesis.Install}
 	held.Outcome = nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{"n2"},
 		Connections: &nemesis.Connections{Catches: []cluster.Catch{{Link: cluster.Link{From: "n3", To: "n1"}}}}}
 	var round record.Fault

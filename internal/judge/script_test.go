@@ -18,6 +18,8 @@ import (
 	"coup/internal/judge/proof"
 	"coup/internal/testing/fakecluster"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
 )
 
 // A stableView shows a cluster that n1 always leads.
@@ -40,8 +42,8 @@ var threeMembers = []string{"n1", "n2", "n3"}
 func playScript(t *testing.T, text string) (events []nemesis.Event) {
 	synctest.Test(t, func(t *testing.T) {
 		c, view := fakecluster.New(len(threeMembers)), stableView{time.Now()}
-		f, _ := nemesis.Find(nemesis.CombinationFault)
-		f = f.As(nemesis.Planned{Script: text})
+		f, _ := catalogue.Find(player.CombinationFault)
+		f = catalogue.AsRecorded(f, nemesis.Planned{Script: text})
 		active, installed := f.Install(t.Context(), c, view, rand.New(rand.NewPCG(1, 1)))
 		for periodic := active.(nemesis.Periodic); periodic.Rest() >= 0; periodic.Act(t.Context()) {
 			time.Sleep(periodic.Rest())
@@ -152,7 +154,7 @@ func TestMaintenanceInAScriptExcusesNoInternalError(t *testing.T) {
 func playBuiltIn(t *testing.T, name string) (events []nemesis.Event) {
 	synctest.Test(t, func(t *testing.T) {
 		c, view := fakecluster.New(len(threeMembers)), stableView{time.Now()}
-		f, _ := nemesis.Find(name)
+		f, _ := catalogue.Find(name)
 		active, installed := f.Install(t.Context(), c, view, rand.New(rand.NewPCG(1, 1)))
 		for periodic := active.(nemesis.Periodic); periodic.Rest() >= 0; periodic.Act(t.Context()) {
 			time.Sleep(periodic.Rest())

@@ -10,6 +10,7 @@ import (
 	"coup/checker/record"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // hungShutdowns reports the shutdowns that hung in faults that can do without a clean one: an optional power-off, and
@@ -33,8 +34,9 @@ func hungShutdowns(e record.Evidence, events []nemesis.Event, check rundir.Check
 // stopsCleanly reports whether a node has stopped cleanly in a run, or in an earlier window of its soak.
 func stopsCleanly(events []nemesis.Event, check rundir.CheckOptions) bool {
 	stops := func(fault string) bool {
-		return nemesis.Event{Fault: fault, Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled}}.StoppedCleanly()
+		installed := nemesis.Event{Fault: fault, Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled}}
+		return catalogue.StoppedCleanly(installed)
 	}
 	return check.StoppedCleanly || slices.ContainsFunc(check.Proven, stops) ||
-		slices.ContainsFunc(events, nemesis.Event.StoppedCleanly)
+		slices.ContainsFunc(events, catalogue.StoppedCleanly)
 }

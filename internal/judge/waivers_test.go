@@ -11,6 +11,7 @@ import (
 	"coup/checker/record"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
+	"coup/nemesis/reconfig"
 )
 
 func doubtful(doubts ...string) checker.Report {
@@ -49,7 +50,7 @@ func TestADoubtNamesTheLineThatAcceptsIt(t *testing.T) {
 func TestDroppedChangesAndLaggingLearnersAreDoubts(t *testing.T) {
 	events := []nemesis.Event{
 		{ID: 1, Fault: "readd", Outcome: nemesis.Outcome{Result: nemesis.ResultSkipped, DroppedChanges: []string{"a", "b"}}},
-		{ID: 2, Fault: nemesis.ChangeRoles, Outcome: nemesis.Outcome{LaggingLearners: "n4 does not respond"}},
+		{ID: 2, Fault: reconfig.ChangeRoles, Outcome: nemesis.Outcome{LaggingLearners: "n4 does not respond"}},
 	}
 	reasons := membershipDoubts(record.Evidence{}, events)
 	require.Len(t, reasons, 2)

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/primitive"
 )
 
 // needsDisk is what [nemesis.Fault.WorksWith] returns for a fault that needs coup's file system. The reference marks
@@ -19,7 +21,7 @@ const needsDisk = "any system; containers may need --disk-helper"
 func Reference(others bool) string {
 	var b strings.Builder
 	var headings []string
-	faults := nemesis.Where(func(f nemesis.Fault) bool { return others == (f.WorksWith() != "raftnode") })
+	faults := catalogue.Where(func(f nemesis.Fault) bool { return others == (f.WorksWith() != "raftnode") })
 	for _, f := range faults {
 		if h := headingOf(f); !slices.Contains(headings, h) {
 			headings = append(headings, h)
@@ -56,7 +58,7 @@ func Reference(others bool) string {
 	}
 	b.WriteString("### Values of `kill`, `pause` and `isolate`\n\n| value | target nodes | keeps a quorum " +
 		"|\n|---|---|---|\n")
-	for _, a := range nemesis.Selectors() {
+	for _, a := range primitive.Selectors() {
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", a.Word, a.Targets, map[bool]string{true: "yes", false: "no"}[a.KeepsQuorum])
 	}
 	return b.String()
@@ -64,7 +66,7 @@ func Reference(others bool) string {
 
 // headingOf returns the heading under which a fault is listed: its smallest group, followed by the larger ones.
 func headingOf(f nemesis.Fault) string {
-	if len(f.Groups) == 0 && inGroup(f, nemesis.Default) {
+	if len(f.Groups) == 0 && inGroup(f, catalogue.Default) {
 		return "Only in the group `default`"
 	}
 	if len(f.Groups) == 0 {
@@ -110,4 +112,6 @@ func bullet(b *strings.Builder, text string) {
 	b.WriteString("\n")
 }
 
-func inGroup(f nemesis.Fault, group string) bool { return slices.Contains(nemesis.GroupsOf(f), group) }
+func inGroup(f nemesis.Fault, group string) bool {
+	return slices.Contains(catalogue.GroupsOf(f), group)
+}

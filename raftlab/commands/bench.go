@@ -11,7 +11,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/process"
 	"coup/internal/run/runner"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftlab/sim"
 	"coup/raftlab/sweep"
 )
@@ -23,7 +23,7 @@ func simulatedRun(seed uint64) sweep.Run {
 	o.Seed, o.Environment, o.Nodes, o.Concurrency = seed, simulated, 5, 10
 	o.Rate, o.WarmUp, o.Interval, o.Duration = 200, time.Second, 1400*time.Millisecond, 22*time.Second
 	o.Trouble = sim.Troubles()
-	faults, _ := nemesis.Parse(benchFaults)
+	faults, _ := catalogue.Parse(benchFaults)
 	return sweep.Run{Options: o, Faults: faults}
 }
 

@@ -14,6 +14,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/spec"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftlab/sim"
 	"coup/raftlab/sweep"
 	"coup/systems/raftnode"
@@ -105,7 +106,7 @@ func (f *SweepFlags) Parse() (everything bool, err error) {
 	if o.Only = sweep.Check(f.Only); f.Only != "" && !slices.Contains(sweep.Checks(), o.Only) {
 		return false, cli.Usagef("--only: %q: must be invariants, linearizability or liveness", f.Only)
 	}
-	possible := slices.DeleteFunc(nemesis.All(),
+	possible := slices.DeleteFunc(catalogue.All(),
 		func(f nemesis.Fault) bool { return f.Check(sim.DryRun(o.MaxNodes)) != nil })
 	return hasDefaultRuns(*o) && len(o.Faults) == len(possible) && len(o.Troubles) == len(sim.Troubles()), nil
 }

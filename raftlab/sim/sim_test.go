@@ -20,6 +20,7 @@ import (
 	"coup/history"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftnode/actionlog"
 	"coup/raftnode/bus"
 	"coup/raftnode/raft"
@@ -169,7 +170,7 @@ func ordinary(seed uint64) rules {
 // faultsOn returns the faults that can be injected into a simulated cluster of the given size.
 func faultsOn(nodes int) []nemesis.Fault {
 	c := DryRun(nodes)
-	return slices.DeleteFunc(nemesis.All(), func(f nemesis.Fault) bool { return f.Check(c) != nil })
+	return slices.DeleteFunc(catalogue.All(), func(f nemesis.Fault) bool { return f.Check(c) != nil })
 }
 
 // Catches a database that loses a durable write or keeps part of one, a stored state that does not match the log, and
@@ -345,7 +346,7 @@ func TestWhatIsPlantedIsFound(t *testing.T) {
 			for seed := range uint64(50) {
 				r := ordinary(seed)
 				r.Trouble, r.plant = []string{"messages", "crashes"}, c.plant
-				r.faults, _ = nemesis.Parse("process,leader") // others would trip a liveness check first
+				r.faults, _ = catalogue.Parse("process,leader") // others would trip a liveness check first
 				var failure *Failure
 				if !errors.As(play(t, r).world.Err(), &failure) || strings.HasPrefix(failure.Check, "L") {
 					continue // the bug did no harm, or stalled a client before it could
@@ -475,7 +476,7 @@ func TestALeaseByAClockBeyondTheBoundIsFound(t *testing.T) {
 		old.rate *= c.slow
 		g.within(time.Second) // ticks already scheduled have passed
 		g.do(func(ctx context.Context, c cluster.Cluster, view nemesis.View) error {
-			isolation, err := nemesis.Parse("isolate-leader")
+			isolation, err := catalogue.Parse("isolate-leader")
 			require.NoError(t, err)
 			_, outcome := isolation[0].Install(ctx, c, view, rand.New(rand.NewPCG(1, 1)))
 			require.Equal(t, nemesis.ResultInstalled, outcome.Result)

@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftnode/actionlog"
 	"coup/raftnode/raft"
 )
 
 // Troubles returns the names of the background faults that Options.Trouble accepts. They come from the fault table in
 // package nemesis.
-func Troubles() []string { return nemesis.Names(nemesis.Ambient()) }
+func Troubles() []string { return nemesis.Names(catalogue.Ambient()) }
 
 // ambientFault holds a world's background fault rates, which are chosen at random from its seed. A zero probability or
 // interval disables the fault.

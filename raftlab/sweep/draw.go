@@ -7,6 +7,7 @@ import (
 
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftlab/sim"
 )
 
@@ -62,7 +63,7 @@ func (o Options) Like(seed, like uint64) Run {
 	faults = inOrder(faults)
 	r.Faults = []string{}
 	for _, f := range faults {
-		r.Faults = append(r.Faults, nemesis.Spell(f))
+		r.Faults = append(r.Faults, catalogue.Spell(f))
 	}
 	r.Overlap = overlaps(random, r, faults)
 	run := Run{Options: r, Faults: faults}
@@ -105,10 +106,10 @@ func overlaps(random *rand.Rand, o runner.Options, faults []nemesis.Fault) bool 
 
 func pick[T any](random *rand.Rand, from ...T) T { return from[random.IntN(len(from))] }
 
-// inOrder returns the faults in the order that nemesis.Parse uses.
+// inOrder returns the faults in the order that catalogue.Parse uses.
 func inOrder(faults []nemesis.Fault) []nemesis.Fault {
 	var ordered []nemesis.Fault
-	for _, known := range nemesis.All() {
+	for _, known := range catalogue.All() {
 		for _, f := range faults {
 			if f.Name == known.Name {
 				ordered = append(ordered, f)

@@ -9,6 +9,7 @@ import (
 	"coup/cluster"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems/raftnode"
 	"coup/workload"
 )
@@ -77,7 +78,7 @@ func (s Real) Draw(seed uint64) Run {
 	}
 	r.Faults = []string{}
 	for _, f := range faults {
-		r.Faults = append(r.Faults, nemesis.Spell(f))
+		r.Faults = append(r.Faults, catalogue.Spell(f))
 	}
 	run := Run{Options: r, Faults: faults}
 	run.Options.Repeat = run.Options.Description(nil).Line("coup run")

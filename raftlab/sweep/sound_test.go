@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/internal/run/runner"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftlab/sim"
 	"coup/raftlab/tracecheck"
 )
@@ -22,7 +22,7 @@ func TestSoundNodesBehave(t *testing.T) {
 		seeds, err = strconv.Atoi(text)
 		require.NoError(t, err)
 	}
-	o := Options{MinNodes: 3, MaxNodes: 7, Faults: nemesis.All(), Troubles: sim.Troubles(), Ops: DefaultOps}
+	o := Options{MinNodes: 3, MaxNodes: 7, Faults: catalogue.All(), Troubles: sim.Troubles(), Ops: DefaultOps}
 	for seed := range uint64(seeds) {
 		run := o.Draw(seed)
 		c := tracecheck.New()

@@ -15,11 +15,12 @@ import (
 	"coup/internal/run/runner"
 	"coup/internal/version"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftlab/sim"
 )
 
 func everything(first uint64, seeds int) Options {
-	return Options{First: first, Seeds: seeds, MinNodes: 3, MaxNodes: 7, Faults: nemesis.All(), Troubles: sim.Troubles(),
+	return Options{First: first, Seeds: seeds, MinNodes: 3, MaxNodes: 7, Faults: catalogue.All(), Troubles: sim.Troubles(),
 		Ops: 300}
 }
 
@@ -155,11 +156,11 @@ func TestDraw(t *testing.T) {
 			without++
 		}
 	}
-	for _, f := range nemesis.All() {
+	for _, f := range catalogue.All() {
 		require.Equal(t, f.Check(sim.DryRun(7)) == nil, faults[f.Name], f.Name)
 	}
 	for _, name := range []string{"joint-reconfig", "kill-leader@fsync"} {
-		held, err := nemesis.Parse(name)
+		held, err := catalogue.Parse(name)
 		require.NoError(t, err)
 		require.ErrorContains(t, held[0].Check(sim.DryRun(7)), "needs nodes with failpoints")
 	}

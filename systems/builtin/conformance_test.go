@@ -17,6 +17,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/netns"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems"
 	"coup/systems/builtin"
 	"coup/systems/conformance"
@@ -157,7 +158,7 @@ func TestMembersOutside(t *testing.T) {
 			program, err := system.Program(t.Context(), "")
 			require.NoError(t, err)
 			_, c, view := start(t, system, program, "registers", 3)
-			faults, err := nemesis.Parse(list)
+			faults, err := catalogue.Parse(list)
 			require.NoError(t, err)
 			for _, f := range faults {
 				require.NoError(t, f.Check(c))
@@ -184,7 +185,7 @@ func TestWhichSystemsSupportMembershipChanges(t *testing.T) {
 	} {
 		system, err := builtin.Find(c.system)
 		require.NoError(t, err)
-		selection, err := nemesis.Choose(c.faults)
+		selection, err := catalogue.Choose(c.faults)
 		require.NoError(t, err)
 		chosen, _, _ := selection.On(netns.DryRun(t.Context(), 5, system))
 		var names []string

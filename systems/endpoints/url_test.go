@@ -9,7 +9,7 @@ import (
 
 	"coup/cluster"
 	"coup/internal/secret"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems"
 )
 
@@ -89,7 +89,7 @@ func TestOnlyTheUsersOwnCommandsAreFaults(t *testing.T) {
 	require.Equal(t, "wipe", s.DefaultFaults(), "maintenance must be named")
 	c := DryRun(t.Context(), 5, s)
 	c.(*Cluster).system = nil // enough nodes for any fault
-	for _, f := range nemesis.Every() {
+	for _, f := range catalogue.Every() {
 		require.Error(t, f.Check(c), "%s is possible without access to the nodes", f.Name)
 	}
 }

@@ -90,7 +90,7 @@ type description struct {
 
 	FileSystem string `toml:"file_system"` // see cluster.Traits
 
-	Maintenance map[string]maintenance `toml:"maintenance"` // maintenance operations by name
+	Maintenance map[string]maintenanceTable `toml:"maintenance"` // maintenance operations by name
 
 	SQL *sqlTable `toml:"sql"` // the settings of the built-in SQL client; nil if there is none
 

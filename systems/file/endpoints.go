@@ -18,7 +18,7 @@ import (
 	"coup/history"
 	"coup/internal/namespace"
 	"coup/internal/plaintext"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // An Endpoint tells a client program how to use a node that coup did not start. It is the field endpoint of a request.
@@ -83,7 +83,7 @@ func (s *System) forgetNodes() {
 	d := &s.description
 	if len(d.Start) > 0 || cmp.Or(d.Image, d.Build, d.Project, d.Compose, d.Unit, d.PIDFile) != "" {
 		d.Fault = nil
-		maps.DeleteFunc(d.Maintenance, func(_ string, m maintenance) bool { return len(m.Command) > 0 })
+		maps.DeleteFunc(d.Maintenance, func(_ string, m maintenanceTable) bool { return len(m.Command) > 0 })
 	}
 	d.Shared = nil
 	d.Image, d.Build, d.Project, d.Compose, d.Unit, d.PIDFile, d.User, d.Data = "", "", "", "", "", "", "", ""
@@ -165,7 +165,7 @@ func (s *System) DefineFaults(text []byte, path string) (list string, err error)
 	if err != nil {
 		return "", err
 	}
-	return nemesis.ReadFile(selection)
+	return catalogue.ReadFile(selection)
 }
 
 // Commands returns the command lines of the file's faults and maintenance, with their placeholders unexpanded.

@@ -7,6 +7,7 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/primitive"
 	"coup/systems"
 )
 
@@ -47,7 +48,7 @@ func (s *System) ownFaults(known []string) (all []nemesis.Fault, err error) {
 		all = append(all, row)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Service)) {
-		attacks, err := nemesis.OfService(name)
+		attacks, err := primitive.OfService(name)
 		if err != nil {
 			return nil, fmt.Errorf("service.%s: %w", name, err)
 		}

@@ -16,8 +16,8 @@ import (
 // requestMaintenance is the request for a maintenance operation. Its key names the operation.
 const requestMaintenance history.F = "maintenance"
 
-// maintenance is the TOML form of systems.Maintenance.
-type maintenance struct {
+// maintenanceTable is the TOML form of systems.Maintenance.
+type maintenanceTable struct {
 	Command   []string `toml:"command"`   // runs in the node; may have placeholders
 	Request   string   `toml:"request"`   // the key of a request to the client program
 	Argument  string   `toml:"argument"`  // its value, such as a statement

@@ -9,6 +9,8 @@ import (
 
 	"coup/internal/testing/fakecluster"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/maintenance"
 	"coup/systems"
 )
 
@@ -43,23 +45,23 @@ func TestSelectingMaintenance(t *testing.T) {
 		"trim = {request = 't', workloads = ['log']}")
 	require.NoError(t, err)
 	choose := func(list string, onRequest bool) []nemesis.Fault {
-		chosen, err := nemesis.Choose(list, systems.Faults(s)...)
+		chosen, err := catalogue.Choose(list, systems.Faults(s)...)
 		require.NoError(t, err)
 		chosen, err = chosen.FitMaintenance("registers", onRequest)
 		require.NoError(t, err)
 		return chosen.Faults()
 	}
-	require.Equal(t, []string{"backup", "snapshot"}, nemesis.MaintenanceAmong(choose("default", false)))
-	require.Equal(t, []string{"backup"}, nemesis.MaintenanceAmong(choose("default,-snapshot", false)))
-	require.Equal(t, []string{"backup"}, nemesis.MaintenanceAmong(choose("default,backup", true)))
-	require.Empty(t, nemesis.MaintenanceAmong(choose("all", false)))
+	require.Equal(t, []string{"backup", "snapshot"}, maintenance.Among(choose("default", false)))
+	require.Equal(t, []string{"backup"}, maintenance.Among(choose("default,-snapshot", false)))
+	require.Equal(t, []string{"backup"}, maintenance.Among(choose("default,backup", true)))
+	require.Empty(t, maintenance.Among(choose("all", false)))
 	require.NotContains(t, nemesis.Names(choose("default,-kill", false)), "backup+idle-kill")
 
-	plain, err := nemesis.Parse("default,-maintenance")
+	plain, err := catalogue.Parse("default,-maintenance")
 	require.NoError(t, err)
 	require.Equal(t, nemesis.Names(plain), nemesis.Names(choose("default,-maintenance", false)))
 	require.Equal(t, nemesis.Names(plain), nemesis.Names(choose("default", true)))
-	_, err = nemesis.Parse("maintenance")
+	_, err = catalogue.Parse("maintenance")
 	require.ErrorContains(t, err, "declares no maintenance")
 }
 
@@ -67,11 +69,11 @@ func TestAnOperationCanNeedSeveralNodes(t *testing.T) {
 	s, err := withMaintenance(t, `move = {request = "m", min_nodes = 2}`)
 	require.NoError(t, err)
 	operations := func(list string, nodes int) []string {
-		chosen, err := nemesis.Choose(list, systems.Faults(s)...)
+		chosen, err := catalogue.Choose(list, systems.Faults(s)...)
 		require.NoError(t, err)
 		faults, _, err := chosen.On(fakecluster.New(nodes))
 		require.NoError(t, err)
-		return nemesis.MaintenanceAmong(faults)
+		return maintenance.Among(faults)
 	}
 	require.Empty(t, operations("default", 1))
 	require.NotEmpty(t, operations("default", 2))

@@ -14,7 +14,7 @@ import (
 
 	"coup/cluster"
 	"coup/history"
-	"coup/nemesis"
+	"coup/nemesis/reconfig"
 	"coup/systems"
 )
 
@@ -158,19 +158,19 @@ func (s *System) Farewell() string {
 	return s.Membership.removedLog()
 }
 
-var _ nemesis.RemovalLearner = (*System)(nil)
+var _ reconfig.RemovalLearner = (*System)(nil)
 
-// RemovalUnknown implements nemesis.RemovalLearner.
+// RemovalUnknown implements reconfig.RemovalLearner.
 func (s *System) RemovalUnknown() bool {
 	return s.Membership != nil && s.Membership.RemovedLog == nil && s.admins.removal.Load() == nil
 }
 
-// LearnRemoval implements nemesis.RemovalLearner. The first result stands, since other clusters may rely on it.
-func (s *System) LearnRemoval(r nemesis.RemovalResult) { s.admins.removal.CompareAndSwap(nil, &r) }
+// LearnRemoval implements reconfig.RemovalLearner. The first result stands, since other clusters may rely on it.
+func (s *System) LearnRemoval(r reconfig.RemovalResult) { s.admins.removal.CompareAndSwap(nil, &r) }
 
-// LearnedRemoval implements nemesis.RemovalLearner.
-func (s *System) LearnedRemoval() nemesis.RemovalResult {
-	return *cmp.Or(s.admins.removal.Load(), new(nemesis.RemovalResult))
+// LearnedRemoval implements reconfig.RemovalLearner.
+func (s *System) LearnedRemoval() reconfig.RemovalResult {
+	return *cmp.Or(s.admins.removal.Load(), new(reconfig.RemovalResult))
 }
 
 // Administer implements cluster.Administered.
@@ -294,8 +294,8 @@ const adminIdle = 30 * time.Second
 // adminPrograms holds the client programs that send admin requests. They are separate from the workload's, which
 // may all be busy, and they outlive an administrator, which lasts for one request.
 type adminPrograms struct {
-	namespace atomic.Value                          // a string; see System.currentNamespace
-	removal   atomic.Pointer[nemesis.RemovalResult] // see System.LearnRemoval
+	namespace atomic.Value                           // a string; see System.currentNamespace
+	removal   atomic.Pointer[reconfig.RemovalResult] // see System.LearnRemoval
 
 	mu   sync.Mutex
 	idle map[*program]*time.Timer // the timer ends the program

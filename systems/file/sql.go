@@ -47,7 +47,7 @@ func (s *System) validateSQL() (err error) {
 	}
 	if len(s.Client) == 0 {
 		requests := slices.ContainsFunc(slices.Collect(maps.Values(s.Maintenance)),
-			func(m maintenance) bool { return m.Request != "" })
+			func(m maintenanceTable) bool { return m.Request != "" })
 		if requests || s.Membership != nil || len(s.description.Workloads) > 1 {
 			return errors.New("client is missing: other workloads than sql, maintenance requests and membership need a program")
 		}

@@ -9,6 +9,7 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/reconfig"
 	"coup/raftnode/api"
 	"coup/raftnode/client"
 	"coup/raftnode/raft"
@@ -114,9 +115,9 @@ func (a administrator) send(ctx context.Context, at cluster.Node, changes []conf
 	return classify(err)
 }
 
-var _ nemesis.JoinWaiter = System{}
+var _ reconfig.JoinWaiter = System{}
 
-// AwaitJoinable implements nemesis.JoinWaiter. A node with an empty disk first confirms that it is not a member. If it
+// AwaitJoinable implements reconfig.JoinWaiter. A node with an empty disk first confirms that it is not a member. If it
 // were added before then, it would take itself for a member that has lost its data, and stay silent.
 func (System) AwaitJoinable(ctx context.Context, node cluster.Node) error {
 	c, err := administrator{[]cluster.Node{node}}.connect()

@@ -18,6 +18,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/inject"
 	"coup/nemesis"
+	"coup/nemesis/reconfig"
 	"coup/raftnode/raft"
 	"coup/raftnode/server"
 	"coup/systems"
@@ -34,7 +35,7 @@ type System struct{}
 var _ interface {
 	systems.System
 	systems.FaultProvider
-	nemesis.Reforming
+	reconfig.Reforming
 	cluster.Reporting
 	cluster.Versioned
 	systems.Leased
@@ -60,8 +61,8 @@ var variations = cluster.Variations{
 // Faults implements systems.FaultProvider.
 func (System) Faults() []nemesis.Fault { return faults.Product.Faults }
 
-// Reform implements nemesis.Reforming.
-func (System) Reform(ctx context.Context, s *nemesis.Scene, draw nemesis.DrawChange) (nemesis.Installed,
+// Reform implements reconfig.Reforming.
+func (System) Reform(ctx context.Context, s *nemesis.Scene, draw reconfig.DrawChange) (nemesis.Installed,
 	nemesis.Outcome) {
 	return faults.Reform(ctx, s, draw)
 }

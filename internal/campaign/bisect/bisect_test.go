@@ -21,6 +21,7 @@ import (
 	"coup/internal/campaign/replay"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/crashfault"
 )
 
 // newSearch returns a search over 40 faults, whose runs fail when fails says so. A run takes virtual time.
@@ -187,7 +188,7 @@ func TestEachCrashPointHitIsReducedByItself(t *testing.T) {
 	require.Equal(t, []string{"write 4"}, points(fewerHits(whole, []string{"write 4"})[0]), "the suspect comes first")
 	for _, needed := range [][]string{{"write 0"}, {"write 8"}, {"write 2", "write 5"}} {
 		s := newSearch(20, func(c Candidate) bool { return len(nemesis.Without(needed, points(c)...)) == 0 })
-		s.Recorded.Faults[19] = withHits(nemesis.Planned{ID: 20, Fault: nemesis.CrashPointSearch, At: 19 * time.Second}, hits)
+		s.Recorded.Faults[19] = withHits(nemesis.Planned{ID: 20, Fault: crashfault.SearchName, At: 19 * time.Second}, hits)
 		require.Equal(t, 48, s.Recorded.Size())
 		found := find(t, s)
 		require.Equal(t, needed, points(found.Smallest))

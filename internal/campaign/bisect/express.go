@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/nemesis/script"
 )
 
@@ -56,7 +57,7 @@ func stepsFor(p nemesis.Planned, variant int) []script.Step {
 // variantsOf returns the scripts that may replace a fault. If none does the same, a part of the fault may suffice.
 func variantsOf(name string) []string {
 	const anySize = 3 // a cluster that is too small for a script fails to play it
-	fault, _ := nemesis.Find(name)
+	fault, _ := catalogue.Find(name)
 	if variants, simple := equivalents[name]; simple {
 		return variants
 	}
@@ -64,7 +65,7 @@ func variantsOf(name string) []string {
 		return []string{strings.Join(fault.Steps, "\n")}
 	}
 	var parts []string
-	for _, simpler := range fault.Simpler(anySize, false) {
+	for _, simpler := range catalogue.Simpler(fault, anySize, false) {
 		for _, steps := range equivalents[simpler] {
 			parts = append(parts, steps+"; wait 1s") // the record lacks the times of the parts
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"coup/nemesis"
+	"coup/nemesis/player"
 	"coup/nemesis/script"
 	"coup/nemesis/strategy"
 )
@@ -39,7 +40,7 @@ func (s *Search) playing(c Candidate, merged script.Script) Candidate {
 		origin = suspect[0].Faults[0]
 	}
 	next := c
-	next.Faults = []nemesis.Planned{{ID: origin.ID, Seed: origin.Seed, Like: origin.Like, Fault: nemesis.ScriptFault,
+	next.Faults = []nemesis.Planned{{ID: origin.ID, Seed: origin.Seed, Like: origin.Like, Fault: player.ScriptFault,
 		At: origin.At, HealAt: origin.At + merged.Length(), Script: merged.String()}}
 	next.merged = nil
 	for _, p := range c.Faults {

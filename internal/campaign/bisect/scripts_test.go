@@ -12,6 +12,8 @@ import (
 
 	"coup/checker"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
 	"coup/nemesis/script"
 )
 
@@ -41,8 +43,8 @@ func scriptIn(t *testing.T, r Result) string {
 
 func TestTheSearchRemovesTheStepsOfAScript(t *testing.T) {
 	const text = "load burst; isolate leader as old; pause follower; wait 2s; heal; crash old; wait 1s; start old"
-	s := scriptSearch([]nemesis.Planned{{ID: 1, Fault: nemesis.ScriptFault, Script: text},
-		{ID: 2, Fault: nemesis.ScriptFault, Script: text}}, "crash old", "wait 2s")
+	s := scriptSearch([]nemesis.Planned{{ID: 1, Fault: player.ScriptFault, Script: text},
+		{ID: 2, Fault: player.ScriptFault, Script: text}}, "crash old", "wait 2s")
 	require.Equal(t, "choose leader as old; wait 2s; crash old", scriptIn(t, find(t, s)))
 }
 
@@ -95,7 +97,7 @@ func TestAMergedScriptDoesWhatTheScheduleDid(t *testing.T) {
 
 func TestEveryEquivalentIsAScriptForAFault(t *testing.T) {
 	for name, variants := range equivalents {
-		_, exists := nemesis.Find(name)
+		_, exists := catalogue.Find(name)
 		require.True(t, exists, name)
 		require.LessOrEqual(t, len(variants), maxVariants)
 		for variant := range variants {

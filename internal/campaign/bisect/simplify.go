@@ -5,6 +5,7 @@ import (
 
 	"coup/internal/campaign/replay"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/nemesis/script"
 )
 
@@ -14,7 +15,7 @@ func (s *Search) simplifications(c Candidate) (all []Candidate) {
 	c.simplified++
 	kills, needsDisks := false, false
 	for i, p := range c.Faults {
-		fault, _ := nemesis.Find(p.Fault)
+		fault, _ := catalogue.Find(p.Fault)
 		kills = kills || slices.Contains(fault.Wants(), nemesis.OfDeath) || p.Restarts()
 		needsDisks = needsDisks || p.CrashHits != nil || p.Steps().Has(script.CrashAt, script.StallAt) ||
 			fault.Class == nemesis.ClassDisk
@@ -27,7 +28,7 @@ func (s *Search) simplifications(c Candidate) (all []Candidate) {
 		if replay.AtFirstStart(p) || len(hits) > 1 {
 			continue
 		}
-		for _, name := range fault.Simpler(s.Nodes, len(hits) == 1 && hits[0].Scope == "") {
+		for _, name := range catalogue.Simpler(fault, s.Nodes, len(hits) == 1 && hits[0].Scope == "") {
 			q := p
 			q.Fault, q.CrashHits, q.Script = name, nil, ""
 			all = append(all, c.with(i, q))

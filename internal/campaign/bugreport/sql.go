@@ -1,7 +1,7 @@
 package bugreport
 
 import (
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/workload"
 )
 
@@ -13,8 +13,8 @@ func (r *Report) schema(p *page) {
 	}
 	var operations []string
 	for _, step := range r.steps {
-		fault, _ := nemesis.Find(step.Fault)
-		operations = append(operations, fault.Maintenance())
+		fault, _ := catalogue.Find(step.Fault)
+		operations = append(operations, fault.Maintenance)
 	}
 	p.heading("Schema")
 	p.printf("The client created these tables, without any index or constraint that the server refused. " +

@@ -26,7 +26,7 @@ import (
 	"coup/internal/run/runner"
 	"coup/internal/secret"
 	"coup/internal/spec"
-	"coup/nemesis"
+	"coup/nemesis/player"
 	"coup/nemesis/script"
 )
 
@@ -56,14 +56,14 @@ func (f File) Lasts() time.Duration {
 }
 
 // Faults returns the value of --faults that plays a script, given its path or its steps.
-func Faults(script string) string { return nemesis.ScriptFault + "=" + script }
+func Faults(script string) string { return player.ScriptFault + "=" + script }
 
 // Selected returns the file that a value of --faults plays. It returns nil if that is more or less than one script
 // file.
 func Selected(faults string) (*File, error) {
 	name, path, _ := strings.Cut(faults, "=")
 	path = strings.TrimSpace(path)
-	if _, err := os.Stat(path); err != nil || !strings.EqualFold(strings.TrimSpace(name), nemesis.ScriptFault) {
+	if _, err := os.Stat(path); err != nil || !strings.EqualFold(strings.TrimSpace(name), player.ScriptFault) {
 		return nil, nil // if it is a mistake, the parser of faults reports it
 	}
 	f, err := read(path)

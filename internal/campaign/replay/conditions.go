@@ -9,6 +9,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge/recurrence"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // A condition is a circumstance of a recorded failure. A replay without it says nothing about the failure.
@@ -101,7 +102,7 @@ func (r *Recording) due() time.Duration {
 }
 
 func mayLosePower(p nemesis.Planned) bool {
-	process := nemesis.EffectOf(nemesis.Event{Fault: p.Fault}).Process
+	process := catalogue.EffectOf(nemesis.Event{Fault: p.Fault}).Process
 	return process != faultspec.ProcessUntouched && process != faultspec.ProcessPaused
 }
 

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
 )
 
 // Hits returns the crash point hits of a recorded fault, in order.
@@ -22,8 +24,8 @@ func AtFirstStart(p nemesis.Planned) bool {
 
 // IsScript reports whether an entry belongs to the fault that plays a user's script, and has its steps.
 func IsScript(p nemesis.Planned) bool {
-	fault, _ := nemesis.Find(p.Fault)
-	return fault.Script() != nil && p.Script != ""
+	fault, _ := catalogue.Find(p.Fault)
+	return player.ScriptOf(fault) != nil && p.Script != ""
 }
 
 // Episodes splits a schedule into groups of faults between which the cluster had no time to recover: a fault, its

@@ -28,6 +28,7 @@ import (
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // A Recording is what a run's directory says about the run.
@@ -82,7 +83,7 @@ func Load(dir string) (*Recording, error) {
 	}
 	for _, p := range o.Schedule {
 		o.Duration = max(o.Duration, p.HealAt) // the run may have gone into overtime
-		if _, known := nemesis.Find(p.Fault); o.Recipe != "" && !known {
+		if _, known := catalogue.Find(p.Fault); o.Recipe != "" && !known {
 			return nil, fmt.Errorf("it followed a recipe whose steps are not faults: use coup run --recipe %s", o.Recipe)
 		}
 	}

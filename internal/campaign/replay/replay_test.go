@@ -16,6 +16,7 @@ import (
 	"coup/internal/judge/recurrence"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/crashfault"
 )
 
 const ms = time.Millisecond
@@ -38,7 +39,7 @@ func everyTenSeconds(n int) (faults []nemesis.Planned) {
 }
 
 func firstStart(id int) nemesis.Planned {
-	return nemesis.Planned{ID: id, Fault: nemesis.CrashPointSearch, At: -time.Second, CrashHits: &nemesis.CrashHits{
+	return nemesis.Planned{ID: id, Fault: crashfault.SearchName, At: -time.Second, CrashHits: &nemesis.CrashHits{
 		Install: &nemesis.CrashPoint{Trigger: crashpoint.FirstStart, Hit: &crashpoint.Hit{Point: "create id"}}}}
 }
 
@@ -102,7 +103,7 @@ func TestReproduce(t *testing.T) {
 		'p': {Verdict: record.Pass}, 'i': {Verdict: record.Inconclusive}, 'h': {Verdict: record.Harness},
 		's': {Verdict: record.Violation, DistinctFailures: []checker.Failure{recorded}},
 		'm': {Verdict: record.Violation, DistinctFailures: []checker.Failure{similar}},
-		'x': {Verdict: record.Pass, Faults: []checker.FaultCount{{Fault: nemesis.CrashPointSearch, Missed: 2}}},
+		'x': {Verdict: record.Pass, Faults: []checker.FaultCount{{Fault: crashfault.SearchName, Missed: 2}}},
 		'd': {Verdict: record.Violation, DistinctFailures: []checker.Failure{{Signature: "crash: b"}}},
 	}
 	for name, c := range map[string]struct {

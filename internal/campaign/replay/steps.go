@@ -10,6 +10,7 @@ import (
 	"coup/cluster/crashpoint"
 	"coup/internal/format"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // A Step is one fault or one crash point hit, described for a person who does not know coup.
@@ -41,7 +42,7 @@ func Steps(faults []nemesis.Planned, own []nemesis.Fault, powerLoss bool) []Step
 		if p.Script != "" {
 			continue
 		}
-		fault, _ := nemesis.Find(p.Fault)
+		fault, _ := catalogue.Find(p.Fault)
 		if at := slices.IndexFunc(own, func(f nemesis.Fault) bool { return f.Name == p.Fault }); at >= 0 {
 			fault = own[at]
 		}
@@ -84,9 +85,9 @@ func target(p nemesis.Planned, fault nemesis.Fault, follows bool) string {
 
 func healing(p nemesis.Planned, fault nemesis.Fault, kills bool) string {
 	verb := "Undo that"
-	if fault.HoldsMessages() {
+	if fault.HoldsMessages {
 		verb = "Deliver the held messages"
-	} else if fault.Scenario() == nemesis.UnderLoad {
+	} else if fault.Scenario == nemesis.UnderLoad {
 		verb = "Stop"
 	} else if kills {
 		verb = "Restart what is down"
@@ -134,8 +135,8 @@ var modes = map[crashpoint.Mode]string{
 
 func describeHit(p nemesis.Planned, hit *nemesis.CrashPoint, later bool) string {
 	situation := cmp.Or(triggers[hit.Trigger], "While clients work")
-	if f, _ := nemesis.Find(p.Fault); f.Maintenance() != "" {
-		situation = "While a node runs " + f.Maintenance()
+	if f, _ := catalogue.Find(p.Fault); f.Maintenance != "" {
+		situation = "While a node runs " + f.Maintenance
 	}
 	if later && slices.Contains(p.CrashHits.Install.Hits(), hit) {
 		situation = "At the same time, on another node"

@@ -9,7 +9,7 @@ import (
 	"coup/checker"
 	"coup/internal/judge"
 	"coup/internal/testing/stored"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // Earlier releases gave the faults of the first start negative IDs. Catches a replay that drops those faults, or that
@@ -28,7 +28,7 @@ func TestARunWithNegativeFaultIDsIsReplayed(t *testing.T) {
 	for _, p := range r.Options.Schedule {
 		require.Equal(t, p.ID < 0, AtFirstStart(p), p.ID)
 	}
-	faults, err := nemesis.Parse("kill@fsync *=first-start,kill-leader")
+	faults, err := catalogue.Parse("kill@fsync *=first-start,kill-leader")
 	require.NoError(t, err)
 	require.NoError(t, r.Options.Validate(faults))
 

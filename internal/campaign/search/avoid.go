@@ -15,6 +15,9 @@ import (
 	"coup/internal/run/runner"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/crashfault"
+	"coup/nemesis/maintenance"
 	"coup/workload"
 )
 
@@ -130,7 +133,7 @@ func (a *avoidance) effectOf(s checker.Suspect) string {
 	case failure.Partition, failure.DegradedNetwork:
 		return nemesis.ClassNetwork
 	}
-	if f := a.faultOf(s); f.Class != nemesis.ClassOther && f.Declared().Files != "" && !f.UsesCrashPoints() {
+	if f := a.faultOf(s); f.Class != nemesis.ClassOther && f.Declared().Files != "" && !f.UsesCrashPoints {
 		return f.Class
 	}
 	return ""
@@ -149,12 +152,12 @@ func hasEffect(f nemesis.Fault, effect string) bool {
 func (a *avoidance) actsLike(f nemesis.Fault, s checker.Suspect) bool {
 	onConnections := func(f nemesis.Fault) bool { return slices.Contains(f.Evidence, nemesis.OfConnections) }
 	switch suspect, effect := a.faultOf(s), a.effectOf(s); {
-	case suspect.Stalls():
-		return f.Stalls()
+	case suspect.Stalls:
+		return f.Stalls
 	case suspect.TearsWrites():
 		return f.TearsWrites()
 	case onConnections(suspect):
-		return onConnections(f) && f.HoldsMessages() == suspect.HoldsMessages()
+		return onConnections(f) && f.HoldsMessages == suspect.HoldsMessages
 	case !hasEffect(f, effect):
 		return false
 	case effect == nemesis.ClassDisk:
@@ -175,7 +178,7 @@ func (a *avoidance) canBroaden() bool {
 // canFocus reports whether maintenance is left, and other faults besides.
 func (a *avoidance) canFocus() bool {
 	s, _ := a.setup(false)
-	return len(nemesis.MaintenanceAmong(s.Faults)) > 0 &&
+	return len(maintenance.Among(s.Faults)) > 0 &&
 		slices.ContainsFunc(s.Faults, func(f nemesis.Fault) bool { return !schedule.TestsMaintenance(f) })
 }
 
@@ -211,9 +214,9 @@ func (a *avoidance) setup(broad bool, omitted ...string) (runner.Setup, string) 
 	}
 	for _, operation := range slices.Concat(avoidedMaintenance(seen, broad), omitted) {
 		omit(operation, operation)
-		without(operation, func(f nemesis.Fault) bool { return f.Maintenance() == operation })
+		without(operation, func(f nemesis.Fault) bool { return f.Maintenance == operation })
 	}
-	if left := nemesis.MaintenanceAmong(s.Faults); slices.Contains(omitted, otherFaults) && len(left) > 0 {
+	if left := maintenance.Among(s.Faults); slices.Contains(omitted, otherFaults) && len(left) > 0 {
 		for _, operation := range optionalChanges(s) {
 			if slices.Contains(left, operation) {
 				omit(operation, operation+" by clients")
@@ -228,7 +231,7 @@ func (a *avoidance) setup(broad bool, omitted ...string) (runner.Setup, string) 
 		case !broad || effect == "":
 		case maintenanceOf(f) != "": // its other scenarios may show another bug
 			without("crashes in "+maintenanceOf(f), func(other nemesis.Fault) bool {
-				return other.Maintenance() == maintenanceOf(f) && other.HasEffect("kill")
+				return other.Maintenance == maintenanceOf(f) && other.HasEffect("kill")
 			})
 		case effect != failure.PowerLoss:
 			// Only known failures are worth a cluster with hardly any faults, because that can still make the search pass.
@@ -249,11 +252,11 @@ func (a *avoidance) setup(broad bool, omitted ...string) (runner.Setup, string) 
 		switch {
 		case i < 0 || c.Cause == failure.PowerLoss && !s.Options.LoseUnsynced && !s.System.Traits().Failpoints:
 		case len(pointsOf(f)) > 0 && a.pointsSuffice(f, broad):
-		case s.Faults[i].SearchesCrashPoints() && !broad && a.count(f) == 1 && (!c.FirstStart || len(s.Faults) == 1):
+		case crashfault.IsSearch(s.Faults[i]) && !broad && a.count(f) == 1 && (!c.FirstStart || len(s.Faults) == 1):
 			// The search for crash points moves on to other points by itself. But a bug often spans much of the first
 			// start, where it would keep all other faults from being tested.
-		case s.Faults[i].SearchesCrashPoints() && c.FirstStart:
-			acts, only := s.Faults[i].FirstStart()
+		case crashfault.IsSearch(s.Faults[i]) && c.FirstStart:
+			acts, only := crashfault.HitsFirstStart(s.Faults[i])
 			if later, err := s.Faults[i].Value.With("running"); err == nil && acts && !only {
 				s.Faults = slices.Clone(s.Faults)
 				s.Faults[i], avoided = later, append(avoided, "the first start")
@@ -262,14 +265,14 @@ func (a *avoidance) setup(broad bool, omitted ...string) (runner.Setup, string) 
 			without(c.Fault, func(f nemesis.Fault) bool { return f.Name == c.Fault })
 		}
 	}
-	if len(points) > 0 && slices.ContainsFunc(s.Faults, nemesis.Fault.SearchesCrashPoints) {
+	if len(points) > 0 && slices.ContainsFunc(s.Faults, crashfault.IsSearch) {
 		s.Options.AvoidedPoints = slices.Compact(slices.Sorted(slices.Values(points)))
 		avoided = append(avoided, format.Of(len(s.Options.AvoidedPoints), "crash point"))
 	}
 	s.Skipped = slices.Clone(s.Skipped)
 	for _, f := range a.planned.Faults {
 		if !slices.Contains(nemesis.Names(s.Faults), f.Name) {
-			s.Skipped = append(s.Skipped, nemesis.LeftOut{Fault: f, Reason: errAvoided})
+			s.Skipped = append(s.Skipped, catalogue.LeftOut{Fault: f, Reason: errAvoided})
 		}
 	}
 	o := &s.Options
@@ -283,5 +286,5 @@ func (a *avoidance) setup(broad bool, omitted ...string) (runner.Setup, string) 
 
 // needsPowerLoss reports whether a fault acts on unsynced data, and so has no meaning without a power loss.
 func needsPowerLoss(f nemesis.Fault) bool {
-	return f.Below == cluster.Disk || f.UsesCrashPoints() || runner.Options{}.Excludes(f) != nil
+	return f.Below == cluster.Disk || f.UsesCrashPoints || runner.Options{}.Excludes(f) != nil
 }

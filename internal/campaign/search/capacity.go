@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"coup/internal/format"
-	"coup/nemesis"
+	"coup/nemesis/reconfig"
 )
 
 // A Usage is what a cluster takes from the machine, including coup's own process and the clients.
@@ -80,7 +80,7 @@ type Measurement struct {
 	Started  time.Duration // how long the environment took to start its nodes
 	Formed   time.Duration // how long it took from then until they had a leader
 	// Removal is what its trial has seen a removed node do. It is nil if that is unknown or doubtful.
-	Removal *nemesis.RemovalResult
+	Removal *reconfig.RemovalResult
 	Alone   string // why no other cluster may run beside it, as a clause; empty if one may
 }
 

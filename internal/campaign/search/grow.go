@@ -12,6 +12,7 @@ import (
 	"coup/internal/run/plan"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/player"
 )
 
 const (
@@ -196,7 +197,7 @@ func (g *searching) grow(room Room) {
 // random scripts, so a run without those has only openers.
 func (g *searching) nextKind(room Room) (light, fits bool) {
 	hasRoom := func(light bool) bool { return room.carries(g.expectedUsage(light), g.usages()...) > 0 }
-	if !slices.ContainsFunc(g.Setup.Faults, nemesis.Fault.Combines) {
+	if !slices.ContainsFunc(g.Setup.Faults, player.Combines) {
 		return false, hasRoom(false)
 	}
 	opening := slices.DeleteFunc(g.working(), func(a *attempt) bool { return a.light > 0 })

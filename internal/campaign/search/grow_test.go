@@ -23,6 +23,8 @@ import (
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
 	"coup/systems"
 )
 
@@ -157,10 +159,10 @@ func (f *fakeTeam) do(t *testing.T) (r Result) {
 	s := withWorkers(t, nil).Setup
 	s.Options.EssentialsFrom, s.Options.Duration = time.Minute, max(s.Options.Duration, f.duration)
 	s.Options.Bursts = true
-	ring, _ := nemesis.Find("majorities-ring")
+	ring, _ := catalogue.Find("majorities-ring")
 	s.Faults = append(s.Faults, ring)
 	if f.scripts {
-		scripts, _ := nemesis.Find(nemesis.CombinationFault)
+		scripts, _ := catalogue.Find(player.CombinationFault)
 		s.Faults = append(s.Faults, scripts)
 		s.System = &systems.Server{Variations: cluster.Variations{"every": strings.Split("0123456789", "")}}
 		s.Options.ChooseSettings(s.System)

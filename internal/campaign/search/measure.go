@@ -7,7 +7,7 @@ import (
 	"coup/cluster"
 	"coup/internal/machine"
 	"coup/internal/run/runner"
-	"coup/nemesis"
+	"coup/nemesis/reconfig"
 )
 
 const (
@@ -101,7 +101,7 @@ func (m *meter) measure() Measurement {
 	}
 	found := Measurement{CPUs: (to.cpu - from.cpu).Seconds() / to.at.Sub(from.at).Seconds(), Memory: to.memory,
 		StartCPU: m.formed.cpu - m.began.cpu, Started: m.started.Sub(m.began.at),
-		Formed: m.formed.at.Sub(m.started), Removal: nemesis.KnownRemoval(m.cluster)}
+		Formed: m.formed.at.Sub(m.started), Removal: reconfig.KnownRemoval(m.cluster)}
 	if err := m.checkApart(); err != nil {
 		found.Alone = err.Error()
 	}

@@ -21,7 +21,7 @@ import (
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/internal/run/schedule"
-	"coup/nemesis"
+	"coup/nemesis/reconfig"
 )
 
 // A Member identifies a cluster of a search to the process that runs it.
@@ -34,7 +34,7 @@ type Member struct {
 	// reports those that it leaves.
 	InTurn bool
 	// Removal is as in the Measurement of the first cluster.
-	Removal *nemesis.RemovalResult
+	Removal *reconfig.RemovalResult
 	Dir     string // holds the claims, the dismissals and the outside writes of all clusters
 }
 
@@ -127,7 +127,7 @@ func (m Member) join(s *runner.Setup, events sender) (leave func()) {
 	s.Observer = o
 	s.Team = schedule.Team{Claim: m.claim, Additional: m.Additional(), Light: m.Light, Dismissed: o.dismissed.Load}
 	s.Aside = m.Role != clusters.Planned
-	if learner, learns := s.System.(nemesis.RemovalLearner); learns && m.Removal != nil && learner.RemovalUnknown() {
+	if learner, learns := s.System.(reconfig.RemovalLearner); learns && m.Removal != nil && learner.RemovalUnknown() {
 		learner.LearnRemoval(*m.Removal)
 	}
 	var reporting sync.WaitGroup

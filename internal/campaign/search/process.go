@@ -21,6 +21,7 @@ import (
 	"coup/internal/run/runner"
 	"coup/internal/spec"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems"
 )
 
@@ -158,7 +159,7 @@ func (a Assignment) Faults(of systems.System) ([]nemesis.Fault, error) {
 	if len(a.Options.Faults) == 0 {
 		return nil, nil
 	}
-	return nemesis.Parse(strings.Join(a.Options.Faults, ","), systems.Faults(of)...)
+	return catalogue.Parse(strings.Join(a.Options.Faults, ","), systems.Faults(of)...)
 }
 
 // Run completes s from the assignment, and executes it with run, which is like runner.Run. It sends the run's events to
@@ -174,7 +175,7 @@ func (a Assignment) Run(ctx, killCtx context.Context, s runner.Setup, stdout io.
 	s.Images = a.Images
 	s.EarlierPasses = a.EarlierPasses
 	for _, f := range a.Skipped {
-		s.Skipped = append(s.Skipped, nemesis.LeftOut{Fault: nemesis.Fault{Name: f.Fault}, Reason: errors.New(f.Reason)})
+		s.Skipped = append(s.Skipped, catalogue.LeftOut{Fault: nemesis.Fault{Name: f.Fault}, Reason: errors.New(f.Reason)})
 	}
 	leave := a.Member.join(&s, events)
 	report := a.Member.reportLeftovers(&s)

@@ -19,6 +19,8 @@ import (
 	"coup/internal/run/imageplan"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/crashfault"
 	"coup/systems/inprocess"
 )
 
@@ -71,7 +73,7 @@ func (w *world) run(_, _ context.Context, s runner.Setup, _ Member) (runner.Conc
 
 func (w *world) search(t *testing.T, ctx context.Context, faults string, known ...checker.KnownFailure) Result {
 	t.Helper()
-	all, err := nemesis.Parse(faults)
+	all, err := catalogue.Parse(faults)
 	require.NoError(t, err)
 	all = append(all, w.own...)
 	o := runner.Defaults()
@@ -138,14 +140,14 @@ func TestBugsWithOneSignatureStayApart(t *testing.T) {
 
 // Catches a search that gives up all crash points because one bug showed both in the first start and later.
 func TestTheSearchForCrashPointsEndsIfItRepeatsAFailureWithoutAHit(t *testing.T) {
-	all, err := nemesis.Parse(faults + ",crash-point")
+	all, err := catalogue.Parse(faults + ",crash-point")
 	require.NoError(t, err)
 	a := newAvoidance(runner.Setup{Options: runner.Defaults(), Faults: all})
 	searchesAfter := func(firstStart bool) bool {
 		a.learn([]checker.Failure{{Signature: "crash: old epoch", Checker: checker.NameProcesses,
-			Suspects: []checker.Suspect{{Fault: nemesis.CrashPointSearch, FirstStart: firstStart}}}})
+			Suspects: []checker.Suspect{{Fault: crashfault.SearchName, FirstStart: firstStart}}}})
 		s, _ := a.setup(false)
-		return slices.ContainsFunc(s.Faults, nemesis.Fault.UsesCrashPoints)
+		return slices.ContainsFunc(s.Faults, crashfault.Uses)
 	}
 	require.True(t, searchesAfter(true))
 	require.True(t, searchesAfter(false))
@@ -153,17 +155,17 @@ func TestTheSearchForCrashPointsEndsIfItRepeatsAFailureWithoutAHit(t *testing.T)
 }
 
 func TestTheSearchForCrashPointsGoesOnWithoutThePointsThatFailed(t *testing.T) {
-	all, err := nemesis.Parse(faults + ",crash-point")
+	all, err := catalogue.Parse(faults + ",crash-point")
 	require.NoError(t, err)
 	a := newAvoidance(runner.Setup{Options: runner.Defaults(), Faults: all})
 	var points []string
 	for i := range mostPointFailures {
 		points = append(points, "fsync "+string(rune('a'+i)))
 		a.learn([]checker.Failure{{Signature: "crash: old epoch", Checker: checker.NameProcesses,
-			Suspects: []checker.Suspect{{Fault: nemesis.CrashPointSearch, Points: points[i:]}}}})
+			Suspects: []checker.Suspect{{Fault: crashfault.SearchName, Points: points[i:]}}}})
 		for broad, goesOn := range map[bool]bool{false: i+1 < mostPointFailures, true: i == 0} {
 			s, _ := a.setup(broad)
-			require.Equal(t, goesOn, slices.ContainsFunc(s.Faults, nemesis.Fault.SearchesCrashPoints), "%d, %t", i, broad)
+			require.Equal(t, goesOn, slices.ContainsFunc(s.Faults, crashfault.IsSearch), "%d, %t", i, broad)
 			if goesOn {
 				require.Equal(t, points, s.Options.AvoidedPoints)
 			}
@@ -286,7 +288,7 @@ func TestKnownStaleValuesDoNotEndACluster(t *testing.T) {
 }
 
 func TestOnlyFaultsWithTheSameEffectAreAvoided(t *testing.T) {
-	all, err := nemesis.Parse("full-disk,fail-write,slow-fsync,torn-write,split,bridge,lose-response")
+	all, err := catalogue.Parse("full-disk,fail-write,slow-fsync,torn-write,split,bridge,lose-response")
 	require.NoError(t, err)
 	a := newAvoidance(runner.Setup{Options: runner.Defaults(), Faults: all})
 	a.learn([]checker.Failure{{Suspects: []checker.Suspect{{Fault: "full-disk", Cause: "full-disk"}}},
@@ -306,7 +308,7 @@ func TestTheCauseIsAvoidedAndNotTheClassOfItsFault(t *testing.T) {
 	for _, names := range causes {
 		list += "," + strings.Join(names, ",")
 	}
-	all, err := nemesis.Parse(list)
+	all, err := catalogue.Parse(list)
 	require.NoError(t, err)
 	for cause, names := range causes {
 		for _, name := range names {

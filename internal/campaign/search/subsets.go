@@ -10,6 +10,8 @@ import (
 	"coup/internal/random"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/maintenance"
 )
 
 // subsets chooses which maintenance operations, and which optional operations of the workload, each cluster uses.
@@ -32,7 +34,7 @@ type repeatedFailure struct {
 const usualShare = 0.8
 
 func operationsOf(s runner.Setup) []string {
-	return slices.Concat(nemesis.MaintenanceAmong(s.Faults), s.Optional())
+	return slices.Concat(maintenance.Among(s.Faults), s.Optional())
 }
 
 // optionalChanges returns the optional operations that change data. A cluster that concentrates on maintenance omits
@@ -110,8 +112,8 @@ func (u *subsets) omit(planned runner.Setup, cluster int) (omitted []string) {
 
 // maintenanceOf returns the maintenance operation of a failure's culprit, or "".
 func maintenanceOf(f checker.Failure) string {
-	fault, _ := nemesis.Find(culprit(f).Fault)
-	return fault.Maintenance()
+	fault, _ := catalogue.Find(culprit(f).Fault)
+	return fault.Maintenance
 }
 
 // avoidedMaintenance returns the maintenance operations to leave out in all their scenarios: those that failed without

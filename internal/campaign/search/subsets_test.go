@@ -12,6 +12,8 @@ import (
 	"coup/internal/judge/failure"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/maintenance"
+	"coup/nemesis/primitive"
 	"coup/systems"
 	"coup/systems/inprocess"
 	"coup/workload"
@@ -19,8 +21,8 @@ import (
 
 func withMaintenance() runner.Setup {
 	return runner.Setup{Options: runner.Defaults(), System: inprocess.NewRegisters(), Faults: slices.Concat(
-		[]nemesis.Fault{nemesis.KillLeader}, nemesis.Maintenance{Name: "compact"}.Faults(),
-		nemesis.Maintenance{Name: "backup"}.Faults())}
+		[]nemesis.Fault{primitive.KillLeader}, maintenance.Operation{Name: "compact"}.Faults(),
+		maintenance.Operation{Name: "backup"}.Faults())}
 }
 
 func TestAnOperationIsAvoidedAfterItFailsInTwoScenarios(t *testing.T) {
@@ -99,7 +101,7 @@ func TestAnOptionalOperationAccountsForItsFailures(t *testing.T) {
 
 // Catches a search that never concentrates on maintenance, and one that passes on the strength of such clusters.
 func TestSomeClustersConcentrateOnMaintenance(t *testing.T) {
-	w := &world{bugs: []bug{partition}, own: nemesis.Maintenance{Name: "compact"}.Faults()}
+	w := &world{bugs: []bug{partition}, own: maintenance.Operation{Name: "compact"}.Faults()}
 	r := w.search(t, t.Context(), faults)
 	var inMaintenance time.Duration
 	for i, c := range r.Clusters {
@@ -128,11 +130,11 @@ func TestAnAnomalyOfSQLIsToleratedAtOnce(t *testing.T) {
 func TestAClusterThatOmitsAnOperationByChanceCountsForNoPass(t *testing.T) {
 	w := &world{bugs: []bug{partition}}
 	for _, name := range []string{"a", "b", "c", "d", "e", "f"} {
-		w.own = append(w.own, nemesis.Maintenance{Name: name}.Faults()...)
+		w.own = append(w.own, maintenance.Operation{Name: name}.Faults()...)
 	}
 	partial := 0
 	for i, c := range w.search(t, t.Context(), faults).Clusters {
-		if s := w.setups[i]; len(nemesis.MaintenanceAmong(s.Faults)) < 6 && len(c.Report.Reasons) == 0 &&
+		if s := w.setups[i]; len(maintenance.Among(s.Faults)) < 6 && len(c.Report.Reasons) == 0 &&
 			slices.Contains(nemesis.Names(s.Faults), "pause-leader") {
 			require.False(t, suffices(c))
 			partial++

@@ -22,6 +22,7 @@ import (
 	"coup/internal/run/runner"
 	"coup/internal/spec"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems"
 	"coup/systems/inprocess"
 )
@@ -30,7 +31,7 @@ type runFunc = func(ctx, killCtx context.Context, s runner.Setup, _ Member) (run
 
 // withWorkers returns a search with three workers.
 func withWorkers(t *testing.T, run runFunc) Search {
-	all, err := nemesis.Parse(faults)
+	all, err := catalogue.Parse(faults)
 	require.NoError(t, err)
 	o := runner.Defaults()
 	o.Adaptive, o.Required, o.Results, o.Seed = true, []string{"kill-leader", "kill-all", "split", "bridge"}, t.TempDir(), 10
@@ -223,7 +224,7 @@ func TestAClusterInAProcessOfItsOwn(t *testing.T) {
 	require.NoError(t, err)
 	s, taker := withWorkers(t, nil).Setup, &noteTaker{}
 	s.Observer, s.Known = taker, []checker.KnownFailure{{Signature: crash.Signature, Link: "link"}}
-	s.Skipped = []nemesis.LeftOut{{Fault: s.Faults[0], Reason: errors.New("kill-leader is impossible")}}
+	s.Skipped = []catalogue.LeftOut{{Fault: s.Faults[0], Reason: errors.New("kill-leader is impossible")}}
 	stderr, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
 	require.NoError(t, err)
 	defer stderr.Close()

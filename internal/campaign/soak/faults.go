@@ -9,6 +9,8 @@ import (
 	"coup/internal/random"
 	"coup/internal/run/plan"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
 )
 
 // rotation chooses the fault types of successive windows, as many as fit into each. The choice depends only on the
@@ -82,7 +84,7 @@ func (s Soak) gentleFaults() (gentle []nemesis.Fault) {
 func keepsProcesses(f nemesis.Fault) bool {
 	process := f.Declared().Process
 	return (process == faultspec.ProcessUntouched || process == faultspec.ProcessPaused) &&
-		f.Class != nemesis.ClassMembership && !f.RecordsActions()
+		f.Class != nemesis.ClassMembership && !player.RecordsActions(f)
 }
 
 // seed returns a window's seed.
@@ -92,7 +94,7 @@ func (s Soak) seed(window int) uint64 {
 
 // LeftOut returns the fault types for which the soak is too short. It assumes that healing and checking take a quarter
 // of the time.
-func (s Soak) LeftOut() (left []nemesis.LeftOut) {
+func (s Soak) LeftOut() (left []catalogue.LeftOut) {
 	if s.Options.Adaptive {
 		return nil
 	}
@@ -100,7 +102,7 @@ func (s Soak) LeftOut() (left []nemesis.LeftOut) {
 	t.of(max(1, int(s.Options.Duration*3/4/s.Window)))
 	for _, f := range s.Faults {
 		if t.had[f.Name] == 0 {
-			left = append(left, nemesis.LeftOut{Fault: f, Reason: plan.ErrNoTime})
+			left = append(left, catalogue.LeftOut{Fault: f, Reason: plan.ErrNoTime})
 		}
 	}
 	return left

@@ -10,12 +10,13 @@ import (
 	"coup/internal/run/plan"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // Catches a soak whose windows all have the same faults, one that never injects some faults, and one that chooses
 // different faults when it is resumed.
 func TestFaultTypesRotate(t *testing.T) {
-	chosen, err := nemesis.Choose("network,process,disk,operator,split")
+	chosen, err := catalogue.Choose("network,process,disk,operator,split")
 	require.NoError(t, err)
 	soak := Soak{Window: time.Minute, Always: []string{"split"}}
 	soak.Options, soak.Faults = runner.Defaults(), chosen.Faults()
@@ -52,7 +53,7 @@ func TestALongSoakLetsItsProcessesAge(t *testing.T) {
 	s.Options.Adaptive = true
 	s.Options.Duration = 8 * time.Hour
 	var err error
-	s.Faults, err = nemesis.Parse("kill-leader,split,pause-leader,rolling-restart,combination,torn-write")
+	s.Faults, err = catalogue.Parse("kill-leader,split,pause-leader,rolling-restart,combination,torn-write")
 	require.NoError(t, err)
 	require.Nil(t, s.faultsWhileAging(3*time.Hour))
 	require.ElementsMatch(t, []string{"split", "pause-leader"}, nemesis.Names(s.faultsWhileAging(5*time.Hour)))

@@ -16,6 +16,7 @@ import (
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems"
 	"coup/workload"
 )
@@ -46,7 +47,7 @@ func (m *meter) addWindow(run runner.SessionRun, e record.Evidence, o runner.Opt
 
 // endsLeader reports whether the fault of a stats.Impact ends the leader's process. Its recovery is then a failover.
 func endsLeader(name string) bool {
-	fault, _ := nemesis.Find(name)
+	fault, _ := catalogue.Find(name)
 	return name == stats.LeaderExit || fault.Kills() && fault.Role.Is == nemesis.RoleLeader
 }
 

@@ -20,6 +20,7 @@ import (
 	"coup/internal/run/runner"
 	"coup/internal/testing/fakenode"
 	"coup/nemesis"
+	"coup/nemesis/reconfig"
 	"coup/systems/inprocess"
 )
 
@@ -100,7 +101,7 @@ func TestASoakOutlasts500MembersInNamespaces(t *testing.T) {
 				require.NoError(t, err)
 				require.NotContains(t, added, node.ID)
 				added[node.ID] = true
-				require.NoError(t, nemesis.Executor{Cluster: c}.Dismiss(ctx, node.ID, c.(cluster.Killer).Kill, i%2 == 0))
+				require.NoError(t, reconfig.Dismiss(ctx, nemesis.Executor{Cluster: c}, node.ID, c.(cluster.Killer).Kill, i%2 == 0))
 			}
 			t.Log(len(added), used[len(used)-1])
 		},

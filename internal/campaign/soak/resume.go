@@ -21,6 +21,7 @@ import (
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // Exists reports whether dir holds a soak that can be checked again.
@@ -38,7 +39,7 @@ func Recorded(dir string) (rundir.Info, Soak, error) {
 	begun := lines[0].Begun
 	s := Soak{Window: begun.Window, Always: begun.Always, Origin: begun.Origin}
 	for _, f := range begun.Info.Scope.Skipped {
-		left := nemesis.LeftOut{Fault: nemesis.Fault{Name: f.Fault}, Reason: errors.New(f.Reason)}
+		left := catalogue.LeftOut{Fault: nemesis.Fault{Name: f.Fault}, Reason: errors.New(f.Reason)}
 		s.Skipped = append(s.Skipped, left)
 	}
 	return begun.Info, s, nil

@@ -29,6 +29,7 @@ import (
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/workload"
 )
 
@@ -394,7 +395,7 @@ func (k *soaking) nextSetup(length time.Duration) runner.Setup {
 		o.Required = nemesis.Without(o.Required, omitted...)
 	}
 	for _, f := range setup.Faults {
-		o.Faults = append(o.Faults, nemesis.Spell(f))
+		o.Faults = append(o.Faults, catalogue.Spell(f))
 	}
 	return setup
 }

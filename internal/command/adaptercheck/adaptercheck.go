@@ -19,6 +19,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
+	"coup/nemesis/reconfig"
 )
 
 // Fault is the fault with which the run restarts a node.
@@ -28,7 +29,7 @@ const Fault = "kill-node"
 const maxError = 100
 
 // Checks returns the lines for a run. trial holds the steps of its trial of the membership requests.
-func Checks(r rundir.Record, report checker.Report, trial []nemesis.TrialStep, t cluster.Traits) []cluster.Capability {
+func Checks(r rundir.Record, report checker.Report, trial []reconfig.TrialStep, t cluster.Traits) []cluster.Capability {
 	calm := record.Never // until the first fault
 	if len(r.Faults) > 0 {
 		calm = r.Faults[0].Start
@@ -169,8 +170,8 @@ func restart(events []nemesis.Event, report checker.Report) []cluster.Capability
 }
 
 // failures returns a line for each finding of the run, except for a lack of testing and the result of the trial.
-func failures(report checker.Report, trial []nemesis.TrialStep) (checks []cluster.Capability) {
-	trialFailed := slices.ContainsFunc(trial, func(s nemesis.TrialStep) bool { return s.Remedy != "" })
+func failures(report checker.Report, trial []reconfig.TrialStep) (checks []cluster.Capability) {
+	trialFailed := slices.ContainsFunc(trial, func(s reconfig.TrialStep) bool { return s.Remedy != "" })
 	for _, r := range report.Reasons {
 		if r.Verdict == record.Pass || r.Gap != "" || r.Verdict == record.Inconclusive && trialFailed {
 			continue

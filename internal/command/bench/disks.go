@@ -8,7 +8,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/crashpoint"
 	"coup/internal/run/runner"
-	"coup/nemesis"
+	"coup/nemesis/crashfault"
 )
 
 // diskRounds is how many times compareDisks measures each kind of disk.
@@ -37,7 +37,7 @@ func compareDisks(ctx context.Context, o Options, start startFunc,
 		if _, watches := c.(crashpoint.Cluster); !watches {
 			return c, fmt.Errorf("%s has no crash points", c.Environment())
 		}
-		return c, nemesis.CollectCrashPoints(ctx, c, new(crashpoint.Coverage), crashpoint.Load) // it turns watching on
+		return c, crashfault.CollectPoints(ctx, c, new(crashpoint.Coverage), crashpoint.Load) // it turns watching on
 	}
 	for range diskRounds {
 		for _, disk := range []struct {

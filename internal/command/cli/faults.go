@@ -10,6 +10,8 @@ import (
 	"coup/cluster"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/primitive"
 )
 
 // FaultFlags holds the flags that select faults: --faults and --upgrade-to.
@@ -34,26 +36,26 @@ func (f *FaultFlags) Bind(flags *pflag.FlagSet) {
 // FaultChoice is a parsed fault selection.
 type FaultChoice struct {
 	List      string // the selection, in the syntax of --faults
-	Selection nemesis.Selection
+	Selection catalogue.Selection
 }
 
 // Choose parses the flags. own lists the system's custom faults. Any error is a UsageError.
 func (f *FaultFlags) Choose(own ...nemesis.Fault) (c FaultChoice, err error) {
 	flag, list := "--faults", f.List
 	if f.flags != nil && !f.flags.Changed("faults") {
-		list = nemesis.Builtin(list, own)
+		list = catalogue.Builtin(list, own)
 	}
 	c.List = list
-	c.Selection, err = nemesis.Choose(list, own...)
+	c.Selection, err = catalogue.Choose(list, own...)
 	if err == nil {
 		err = refuseDuplicates(c.Selection.Faults())
 	}
 	if err == nil && f.UpgradeTo != "" {
 		listed := runner.UpgradeTarget(c.Selection.Faults())
-		if err = c.Selection.Adjust(nemesis.RollingUpgrade, f.UpgradeTo); err != nil {
+		if err = c.Selection.Adjust(primitive.RollingUpgrade, f.UpgradeTo); err != nil {
 			flag = "--upgrade-to"
 		} else if listed != "" && listed != runner.UpgradeTarget(c.Selection.Faults()) && f.Warnf != nil {
-			f.Warnf("--upgrade-to replaces %s=%s", nemesis.RollingUpgrade, listed)
+			f.Warnf("--upgrade-to replaces %s=%s", primitive.RollingUpgrade, listed)
 		}
 	}
 	if err != nil {
@@ -66,10 +68,10 @@ func (f *FaultFlags) Choose(own ...nemesis.Fault) (c FaultChoice, err error) {
 // exists, because kill=any may choose it.
 func refuseDuplicates(faults []nemesis.Fault) error {
 	for _, f := range faults {
-		if f.Custom() || f.Value.Now != nemesis.RoleLeader {
+		if f.Custom || f.Value.Now != nemesis.RoleLeader {
 			continue
 		}
-		if own, found := nemesis.Find(f.Name + "-leader"); found {
+		if own, found := catalogue.Find(f.Name + "-leader"); found {
 			return fmt.Errorf("%s does not take the value leader: use %s", f.Name, own.Name)
 		}
 	}
@@ -77,7 +79,7 @@ func refuseDuplicates(faults []nemesis.Fault) error {
 }
 
 // On splits the selection into the faults that the cluster supports and those that must be skipped.
-func (c FaultChoice) On(dryRun cluster.Cluster) (faults []nemesis.Fault, left []nemesis.LeftOut, err error) {
+func (c FaultChoice) On(dryRun cluster.Cluster) (faults []nemesis.Fault, left []catalogue.LeftOut, err error) {
 	if faults, left, err = c.Selection.On(dryRun); err != nil {
 		return nil, nil, Usagef("--faults: %w", err)
 	}

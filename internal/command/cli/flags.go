@@ -10,7 +10,7 @@ import (
 
 	"coup/internal/format"
 	"coup/internal/seeds"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/workload"
 )
 
@@ -26,7 +26,7 @@ func NoArguments(cmd *cobra.Command, args []string) error {
 	if f := cmd.Flags().Lookup("faults"); f != nil && f.Changed {
 		words := strings.FieldsFunc(f.Value.String()+" "+strings.Join(args, " "),
 			func(r rune) bool { return r == ',' || r == ' ' })
-		if _, err := nemesis.Parse(strings.Join(words, ",")); err == nil {
+		if _, err := catalogue.Parse(strings.Join(words, ",")); err == nil {
 			return fmt.Errorf("--faults: separate faults with commas and no spaces: --faults %s",
 				format.Quote(strings.Join(words, ",")))
 		}

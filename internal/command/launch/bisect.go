@@ -15,6 +15,7 @@ import (
 	"coup/internal/run/runner"
 	"coup/internal/usage"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/nemesis/script"
 	"coup/systems"
 )
@@ -59,7 +60,7 @@ func (r *Replay) PrepareBisect(ctx context.Context, e testbed.Environment, searc
 	search.Nodes, search.AtEnd = r.run.Options.Nodes, r.Recording.AfterWorkload()
 	dryRun := e.DryRun(ctx, r.run.Options.Nodes, r.run.System)
 	search.CanPlay = func(s script.Script) bool {
-		faults, err := nemesis.Parse(regression.Faults(s.String()), systems.Faults(r.run.System)...)
+		faults, err := catalogue.Parse(regression.Faults(s.String()), systems.Faults(r.run.System)...)
 		return err == nil && faults[0].Check(dryRun) == nil
 	}
 	search.Run = bisect.Processes{Recording: r.Recording, Command: command, Results: results}.Run

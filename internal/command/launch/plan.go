@@ -11,11 +11,12 @@ import (
 	"coup/internal/run/plan"
 	"coup/internal/usage"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems"
 )
 
 // Plan selects the faults that the environment supports, and fits the run's timing to them.
-func (r *Run) Plan(ctx context.Context, e testbed.Environment, faults nemesis.Selection, chosen plan.Chosen) error {
+func (r *Run) Plan(ctx context.Context, e testbed.Environment, faults catalogue.Selection, chosen plan.Chosen) error {
 	p, err := plan.Make(plan.Request{
 		Options: r.Options, System: r.System, Cluster: e.DryRun(ctx, r.Options.Nodes, r.System),
 		Selection: faults, IfPossible: r.IfPossible, Chosen: chosen,
@@ -55,14 +56,14 @@ func (r *Run) SpellFaults(selection, environment string) string {
 			without += ",-" + l.Fault.Name
 		}
 	}
-	if _, err := nemesis.Choose(without, systems.Faults(r.System)...); err != nil || len(without) > len(all) {
+	if _, err := catalogue.Choose(without, systems.Faults(r.System)...); err != nil || len(without) > len(all) {
 		return all
 	}
 	return without
 }
 
 // didNotFit reports whether a fault was skipped only because it did not fit into the run.
-func (r *Run) didNotFit(l nemesis.LeftOut) bool {
+func (r *Run) didNotFit(l catalogue.LeftOut) bool {
 	return slices.ContainsFunc(r.Possible, func(f nemesis.Fault) bool { return f.Name == l.Fault.Name })
 }
 
@@ -70,7 +71,7 @@ func (r *Run) didNotFit(l nemesis.LeftOut) bool {
 func spell(faults []nemesis.Fault, troubles []string) string {
 	words := slices.Clone(troubles)
 	for _, f := range faults {
-		words = append(words, f.Name+strings.TrimPrefix(nemesis.Spell(f), f.Name))
+		words = append(words, f.Name+strings.TrimPrefix(catalogue.Spell(f), f.Name))
 	}
 	if len(words) == 0 {
 		return "none"

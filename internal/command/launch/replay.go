@@ -16,6 +16,8 @@ import (
 	"coup/internal/spec"
 	"coup/internal/usage"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
 	"coup/systems"
 	"coup/systems/file"
 )
@@ -136,7 +138,7 @@ func (r *Replay) choose(schedule []nemesis.Planned) (err error) {
 	o.Schedule, o.Faults, r.run.Selected = schedule, []string{}, nil
 	for _, p := range schedule {
 		spelled := r.Recording.Spell(p.Fault)
-		if spelled == nemesis.ScriptFault { // the recorded run had no script, but a minimization has made one
+		if spelled == player.ScriptFault { // the recorded run had no script, but a minimization has made one
 			spelled += "=" + p.Script
 		}
 		if !slices.Contains(o.Faults, spelled) {
@@ -146,7 +148,7 @@ func (r *Replay) choose(schedule []nemesis.Planned) (err error) {
 	if len(schedule) == 0 {
 		return nil
 	}
-	if r.run.Selected, err = nemesis.Parse(strings.Join(o.Faults, ","), systems.Faults(r.run.System)...); err != nil {
+	if r.run.Selected, err = catalogue.Parse(strings.Join(o.Faults, ","), systems.Faults(r.run.System)...); err != nil {
 		return err
 	}
 	return o.Validate(r.run.Selected)

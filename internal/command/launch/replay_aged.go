@@ -15,6 +15,7 @@ import (
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems"
 )
 
@@ -37,7 +38,7 @@ func (r *Replay) agingSoak(ctx context.Context, e testbed.Environment, budget ti
 	}
 	aging.Selected = nil
 	if len(w.Faults) > 0 {
-		if aging.Selected, err = nemesis.Parse(strings.Join(w.Faults, ","), systems.Faults(aging.System)...); err != nil {
+		if aging.Selected, err = catalogue.Parse(strings.Join(w.Faults, ","), systems.Faults(aging.System)...); err != nil {
 			return s, err
 		}
 	}

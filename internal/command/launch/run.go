@@ -22,6 +22,8 @@ import (
 	"coup/internal/usage"
 	"coup/internal/version"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/reconfig"
 	"coup/raftlab/sweep"
 	"coup/systems"
 )
@@ -32,11 +34,11 @@ type Run struct {
 	Options runner.Options
 	System  systems.System // the system that Options.System names
 
-	IfPossible []nemesis.Fault   // see plan.Request
-	Possible   []nemesis.Fault   // the selected faults that are supported
-	Selected   []nemesis.Fault   // the supported faults that fit into the run
-	Skipped    []nemesis.LeftOut // the selected faults that are skipped
-	FaultsFile []byte            // the content of --faults-file; nil if not given
+	IfPossible []nemesis.Fault     // see plan.Request
+	Possible   []nemesis.Fault     // the selected faults that are supported
+	Selected   []nemesis.Fault     // the supported faults that fit into the run
+	Skipped    []catalogue.LeftOut // the selected faults that are skipped
+	FaultsFile []byte              // the content of --faults-file; nil if not given
 
 	Workers      int
 	KeepGoing    bool
@@ -142,7 +144,7 @@ func (r *Run) Conclude(stopCtx, killCtx context.Context, e testbed.Environment,
 
 // Examine executes the run for `coup doctor`, without making it the latest one. See runner.Setup for onTrialStep.
 func (r *Run) Examine(stopCtx, killCtx context.Context, e testbed.Environment,
-	onTrialStep func(nemesis.TrialStep)) (runner.Conclusion, error) {
+	onTrialStep func(reconfig.TrialStep)) (runner.Conclusion, error) {
 	setup := r.setup(e, nil)
 	setup.Aside, setup.ReportOnlyFailures, setup.OnTrialStep = true, true, onTrialStep
 	return runner.Run(stopCtx, killCtx, setup, report.Render)

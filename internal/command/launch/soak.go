@@ -19,14 +19,14 @@ import (
 	"coup/internal/run/runner"
 	"coup/internal/usage"
 	"coup/internal/version"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems"
 	"coup/systems/file"
 )
 
 // RotateFaults lets the windows of a soak rotate through all supported faults, not just those that fit into the first
 // window. It returns the faults that every window includes, because the user named them.
-func (r *Run) RotateFaults(selection nemesis.Selection) (always []string) {
+func (r *Run) RotateFaults(selection catalogue.Selection) (always []string) {
 	r.Selected, r.Options.Faults = r.Possible, plan.Spell(r.Possible)
 	r.Skipped = slices.DeleteFunc(r.Skipped, r.didNotFit)
 	for _, fault := range r.Selected {
@@ -79,7 +79,7 @@ func (r *Run) rulesOf(name string, faults []string) string {
 		return ""
 	}
 	t := described.Traits()
-	selected, _ := nemesis.Parse(strings.Join(faults, ","), described.Faults()...) // LoadSoak reports an invalid list
+	selected, _ := catalogue.Parse(strings.Join(faults, ","), described.Faults()...) // LoadSoak reports an invalid list
 	added, _ := described.UpgradeRules(runner.UpgradeTarget(selected))
 	broken := slices.Concat(described.Broken, added)
 	rules := fmt.Appendf(nil, "%q %q %q %q %v %v %v %v", broken, t.ExpectedErrors, systems.Consistency(system),
@@ -150,7 +150,7 @@ func (r *Run) LoadSoak(ctx context.Context, dir string) (e testbed.Environment, 
 		return e, recorded, refuse(err)
 	}
 	if len(o.Faults) > 0 {
-		if r.Selected, err = nemesis.Parse(strings.Join(o.Faults, ","), systems.Faults(r.System)...); err != nil {
+		if r.Selected, err = catalogue.Parse(strings.Join(o.Faults, ","), systems.Faults(r.System)...); err != nil {
 			return e, recorded, refuse(err)
 		}
 	}

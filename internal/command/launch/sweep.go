@@ -13,7 +13,7 @@ import (
 	"coup/internal/results/rundir"
 	"coup/internal/results/web"
 	"coup/internal/usage"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftlab/sweep"
 	"coup/systems/raftnode"
 )
@@ -54,8 +54,8 @@ func (s *Sweep) Conclude(stopCtx, killCtx context.Context, about func() rundir.I
 
 // RaftnodeSeries returns a series of raftnode whose seeds also choose the settings of the nodes, and the faults that it
 // skips. suffix is appended to the command that repeats a run.
-func RaftnodeSeries(ctx context.Context, e testbed.Environment, o sweep.Options, selection nemesis.Selection,
-	suffix string) (series.Series, []nemesis.LeftOut, error) {
+func RaftnodeSeries(ctx context.Context, e testbed.Environment, o sweep.Options, selection catalogue.Selection,
+	suffix string) (series.Series, []catalogue.LeftOut, error) {
 	dryRuns := map[int]cluster.Cluster{}
 	for nodes := o.MinNodes; nodes <= o.MaxNodes; nodes++ {
 		dryRuns[nodes] = e.DryRun(ctx, nodes, raftnode.System{})

@@ -6,6 +6,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/kubernetes"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems"
 	"coup/systems/endpoints"
 )
@@ -51,7 +52,7 @@ func DescribeFaults(ctx context.Context, faults []nemesis.Fault, where []Environ
 	var infos []FaultInfo
 	for _, f := range faults {
 		info := FaultInfo{
-			Name: f.Name, Groups: nemesis.GroupsOf(f), Does: f.Summary, KeepsQuorum: f.KeepsQuorum, AtEvents: f.Instant,
+			Name: f.Name, Groups: catalogue.GroupsOf(f), Does: f.Summary, KeepsQuorum: f.KeepsQuorum, AtEvents: f.Instant,
 			In: map[string]FaultSupport{},
 		}
 		info.Details, info.Needs, info.Proof, info.Systems = f.Details, f.Requirements(), f.Proof, f.WorksWith()

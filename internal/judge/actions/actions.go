@@ -12,6 +12,8 @@ import (
 	"coup/cluster"
 	"coup/history/membership"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
 )
 
 // An Action is one thing that coup did.
@@ -98,8 +100,8 @@ func whole(f record.Fault) Action {
 			details = append(details, prefix+text)
 		}
 	}
-	fault, _ := nemesis.Find(f.Name)
-	if fault.RecordsActions() && !f.Custom && f.Action == "" && f.Healing == record.Unhealed {
+	fault, _ := catalogue.Find(f.Name)
+	if player.RecordsActions(fault) && !f.Custom && f.Action == "" && f.Healing == record.Unhealed {
 		a.Nodes = nil
 		add("", "a script, whose actions are recorded only when it ends")
 	}

@@ -8,6 +8,7 @@ import (
 
 	"coup/checker/record"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // An Injection holds the recorded events of an action, for readers that need more evidence than an [Action] has.
@@ -61,10 +62,10 @@ func pair(events []nemesis.Event) (all []Injection) {
 		switch i, known := index[e.ID]; {
 		case e.Result == nemesis.ResultSkipped:
 		case e.Phase == nemesis.Install:
-			fault := nemesis.Recorded(e)
+			fault := catalogue.Recorded(e)
 			index[e.ID] = len(all)
 			all = append(all, Injection{Name: e.Fault, Class: fault.Class,
-				Operation: fault.Maintenance(), Install: e, Opaque: e.Combination != nil})
+				Operation: fault.Maintenance, Install: e, Opaque: e.Combination != nil})
 		case known:
 			all[i].Heal = e
 		}
@@ -82,7 +83,7 @@ func InScript(a nemesis.ScriptAction) Injection {
 	if a.Name == nemesis.RemoveMember || a.Name == nemesis.TransferLeadership {
 		in.Class = nemesis.ClassMembership
 	}
-	in.Class = cmp.Or(in.Class, nemesis.Recorded(in.Install).Class)
+	in.Class = cmp.Or(in.Class, catalogue.Recorded(in.Install).Class)
 	return in
 }
 

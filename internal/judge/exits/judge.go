@@ -19,6 +19,8 @@ import (
 	"coup/cluster"
 	"coup/internal/faultspec"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
 	"coup/systems"
 )
 
@@ -132,7 +134,7 @@ func unrecordedFaults(e record.Evidence) (faults []record.Fault) {
 	for _, i := range e.Incidents {
 		for _, f := range record.ActiveDuring(e.Faults, record.Span{From: i.At, To: i.At}) {
 			// A script records its actions when it ends, and gives this permit only for a failed call.
-			if fault, _ := nemesis.Find(f.Name); fault.RecordsActions() && !f.Custom && f.Healing == record.Unhealed &&
+			if fault, _ := catalogue.Find(f.Name); player.RecordsActions(fault) && !f.Custom && f.Healing == record.Unhealed &&
 				i.Exit != nil && i.Exit.Permit == cluster.AnyExit {
 				f.Targets, f.Effect.Files, f.Begun, f.Cleared = []string{i.Node}, faultspec.FilesFailedCall, f.From+1, i.At+1
 				faults = append(faults, f)

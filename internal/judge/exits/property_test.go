@@ -16,6 +16,7 @@ import (
 	"coup/internal/judge/exits"
 	"coup/internal/random"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems"
 	"coup/systems/raftnode"
 )
@@ -27,7 +28,7 @@ const injected, healed, quiet = 20 * time.Second, 30 * time.Second, 70 * time.Se
 
 // passing returns the record of a correct cluster in which a fault hits n1.
 func passing(f nemesis.Fault) record.Evidence {
-	event := nemesis.Event{ID: 1, Fault: f.Name, Kind: nemesis.KindOf(f), Effect: f.Declared(), Phase: nemesis.Install,
+	event := nemesis.Event{ID: 1, Fault: f.Name, Kind: catalogue.KindOf(f), Effect: f.Declared(), Phase: nemesis.Install,
 		Start: injected, End: injected + time.Second,
 		Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: members[:1]}}
 	if f.Class == nemesis.ClassClock {
@@ -91,9 +92,9 @@ func TestNoDefectPassesOutsideAListedExcuse(t *testing.T) {
 	const seed = 1
 	breaksDisks := []string{"fail-fsync", "fail-write", "full-disk", "no-space", "fail-read", "flip-bits",
 		"truncate-file", "old-copy"}
-	atPoints, err := nemesis.Parse("kill@fsync wal,stall@fsync wal,pause@fsync wal,isolate@fsync wal")
+	atPoints, err := catalogue.Parse("kill@fsync wal,stall@fsync wal,pause@fsync wal,isolate@fsync wal")
 	require.NoError(t, err)
-	faults := slices.Concat(nemesis.Every(), raftnode.System{}.Faults(), atPoints, []nemesis.Fault{{Name: "undeclared"}})
+	faults := slices.Concat(catalogue.Every(), raftnode.System{}.Faults(), atPoints, []nemesis.Fault{{Name: "undeclared"}})
 	rules := exits.Rules{Patterns: exits.Patterns(systems.CommonExitPatterns()), MaxClockOffset: time.Second}
 	judge := func(e record.Evidence) checker.Report {
 		rules.Apply(&e)

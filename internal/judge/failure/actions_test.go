@@ -16,6 +16,7 @@ import (
 	"coup/internal/faultspec"
 	"coup/internal/judge/actions"
 	"coup/nemesis"
+	"coup/nemesis/player"
 )
 
 // steeredRound aims at n2, partitions n3 from 2 s to 4 s, and kills n1 from 8 s to 9 s.
@@ -31,7 +32,7 @@ func steeredRound() []nemesis.Event {
 	round := &nemesis.Combination{Summary: &nemesis.ActionSummary{Killed: killed}, Actions: []nemesis.ScriptAction{
 		action("split", 2*time.Second, 4*time.Second, nemesis.Outcome{Targets: []string{"n3"}}),
 		action("kill-node", 8*time.Second, 9*time.Second, nemesis.Outcome{Targets: []string{"n1"}, Processes: killed})}}
-	whole := action(nemesis.CombinationFault, time.Second, 10*time.Second, nemesis.Outcome{Targets: []string{"n2"}})
+	whole := action(player.CombinationFault, time.Second, 10*time.Second, nemesis.Outcome{Targets: []string{"n2"}})
 	whole.Heal.Combination = round
 	return []nemesis.Event{whole.Install, whole.Heal}
 }

@@ -12,6 +12,7 @@ import (
 	"coup/cluster"
 	"coup/cluster/crashpoint"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // A damage is evidence that a fault left a node's files in a bad state. It may stay harmless until a later restart.
@@ -143,7 +144,8 @@ func (s *symptom) trace(node string, faults []*fault, all *complaints) (best dam
 
 // mayDamage reports whether the fault does more to files than a crash at a random moment.
 func (f *fault) mayDamage() bool {
-	damages := f.class == nemesis.ClassDisk && excuses.DamageRule{Refused: true}.MayDamage(nemesis.EffectOf(f.Event).Files)
+	damages := f.class == nemesis.ClassDisk &&
+		excuses.DamageRule{Refused: true}.MayDamage(catalogue.EffectOf(f.Event).Files)
 	return damages || !f.onlyDelays && (len(f.hits) > 0 || f.tears())
 }
 

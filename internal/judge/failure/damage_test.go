@@ -12,6 +12,7 @@ import (
 	"coup/cluster/crashpoint"
 	"coup/history"
 	"coup/nemesis"
+	"coup/nemesis/crashfault"
 )
 
 // logOf returns the log of n1, in which part i follows the fault with the ID i.
@@ -27,7 +28,7 @@ func logOf(parts ...string) Logs {
 
 func TestDamageIsFollowedBackToItsFault(t *testing.T) {
 	const warning = `[WRN] Missing checksum file "/data/streams/meta.sum"`
-	faults := events(injected(1, nemesis.CrashPointSearch, 2, 3, "n1"), injected(2, "kill-node", 5, 6, "n1"),
+	faults := events(injected(1, crashfault.SearchName, 2, 3, "n1"), injected(2, "kill-node", 5, 6, "n1"),
 		injected(3, "kill-all", 30, 31, members...))
 	faults[0].Processes["n1"] = cluster.ProcessState{State: "dead", Lost: &cluster.LostData{}}
 	for _, file := range []string{"d.blk", "c.blk", "b.blk", "a.blk", "meta.sum.tmp"} {
@@ -66,7 +67,7 @@ func TestDamageIsFollowedBackToItsFault(t *testing.T) {
 
 func TestALineOfEveryRestartIsNoSignOfDamage(t *testing.T) {
 	const line = "starting initial corruption check"
-	faults := events(injected(1, nemesis.CrashPointSearch, 2, 3, "n1"), injected(2, "kill-node", 5, 6, "n2"),
+	faults := events(injected(1, crashfault.SearchName, 2, 3, "n1"), injected(2, "kill-node", 5, 6, "n2"),
 		injected(3, "kill-all", 30, 31, members...))
 	faults[0].CrashPoint = &nemesis.CrashPoint{Node: "n1", Hit: &crashpoint.Hit{Point: "create snapshot"}}
 	ops := []history.Op{write("k", 1, "n1", 20), op(history.Read, "k", nil, "n1", 32)}
@@ -93,7 +94,7 @@ func TestALineWithoutATimeIsDatedByItsPosition(t *testing.T) {
 }
 
 func TestAnIncompleteFileSinglesOutItsHit(t *testing.T) {
-	faults := injected(1, nemesis.CrashPointSearch, 2, 3, "n1")
+	faults := injected(1, crashfault.SearchName, 2, 3, "n1")
 	for _, file := range []string{"last", "LOCK", "gone", "../../../../outside", "id"} {
 		faults[0].CrashPoint = &nemesis.CrashPoint{Node: "n1", Then: faults[0].CrashPoint,
 			Hit: &crashpoint.Hit{Point: "create " + file}}

@@ -10,6 +10,7 @@ import (
 	"coup/checker"
 	"coup/internal/judge/crashlog"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // placeholderLink is the link of a printed entry, which the user has to replace.
@@ -248,9 +249,9 @@ func canBeCause(cause string) bool {
 		strings.HasPrefix(cause, PowerLoss+" damaged ") {
 		return true
 	}
-	if f, builtIn := nemesis.Find(cause); builtIn {
+	if f, builtIn := catalogue.Find(cause); builtIn {
 		byEffect := []string{nemesis.ClassProcess, nemesis.ClassNetwork, nemesis.ClassClock, nemesis.ClassMembership}
-		return f.TearsWrites() || !slices.Contains(byEffect, f.Class) && !f.Stalls()
+		return f.TearsWrites() || !slices.Contains(byEffect, f.Class) && !f.Stalls
 	}
 	return !strings.Contains(cause, " ") && !slices.Contains(effects, strings.ReplaceAll(strings.ToLower(cause), "-", " "))
 }

@@ -16,6 +16,7 @@ import (
 	"coup/cluster/crashpoint"
 	"coup/history"
 	"coup/nemesis"
+	"coup/nemesis/crashfault"
 )
 
 var members = []string{"n1", "n2", "n3"}
@@ -279,7 +280,7 @@ func TestAnOutageThatEndedDoesNotExplainTheEndOfTheRun(t *testing.T) {
 }
 
 func TestASuspectSaysWhatWasLostAndWhatWasLogged(t *testing.T) {
-	faults := events(injected(1, "kill-node", 5, 6, "n1"), injected(2, nemesis.CrashPointSearch, 10, 11, "n1"),
+	faults := events(injected(1, "kill-node", 5, 6, "n1"), injected(2, crashfault.SearchName, 10, 11, "n1"),
 		injected(3, "isolate-follower", 11.5, 12, "n3"))
 	lost := &cluster.LostData{}
 	lost.AddFile(cluster.LostFile{Path: "meta/id", Outcome: cluster.FileEmptied})
@@ -326,7 +327,7 @@ func TestAKnownFirstStartDoesNotCoverAnother(t *testing.T) {
 	var reasons []record.Reason
 	var faults []nemesis.Event
 	for i, point := range []string{"create a", "create b"} {
-		hit := injected(i+1, nemesis.CrashPointSearch, float64(10*i+1), float64(10*i+2), "n1")
+		hit := injected(i+1, crashfault.SearchName, float64(10*i+1), float64(10*i+2), "n1")
 		hit[0].FirstStart, hit[0].CrashPoint = true, &nemesis.CrashPoint{Node: "n1", Hit: &crashpoint.Hit{Point: point}}
 		faults = append(faults, hit...)
 		reasons = append(reasons, record.Reason{Verdict: record.Unavailable, Checker: checker.NameCrashPoints,

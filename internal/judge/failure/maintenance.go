@@ -8,6 +8,7 @@ import (
 	"coup/history"
 	"coup/internal/format"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // afterMaintenance returns the cause of a crash that was aimed at a maintenance operation.
@@ -41,12 +42,12 @@ func (f *fault) withMaintenance(action string) string {
 	if len(f.maintained()) == 0 || f.source.Opaque {
 		return action
 	}
-	fault, last := nemesis.Recorded(f.Event), f.Maintenance[len(f.Maintenance)-1]
+	fault, last := catalogue.Recorded(f.Event), f.Maintenance[len(f.Maintenance)-1]
 	ran := f.names(f.maintained()) + " ran " + f.source.Operation
 	if last.Idle {
 		ran += " with the clients stopped"
 	}
-	switch s := fault.Scenario(); {
+	switch s := fault.Scenario; {
 	case f.onlyMaintains():
 		return fmt.Sprintf("%s from %s to %s (%s)", ran, format.Time(f.begun), format.Time(last.End), f.source.Label())
 	case s == nemesis.DuringCatchUp:

@@ -18,6 +18,8 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge/actions"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/crashfault"
 )
 
 // Causes that many faults share. The cause of any other fault is its name.
@@ -82,7 +84,7 @@ func newFault(in actions.Injection) *fault {
 	acted := len(f.hits) > 0 || f.changedMembers() || len(f.TriggerKills)+len(f.maintained()) > 0
 	f.cause = f.findCause()
 	f.unproven = !acted && (f.Result != nemesis.ResultInstalled || noEffect)
-	f.onlyDelays = len(f.killed) == 0 && nemesis.Recorded(f.Event).Declared().Files == faultspec.FilesDelayed
+	f.onlyDelays = len(f.killed) == 0 && catalogue.Recorded(f.Event).Declared().Files == faultspec.FilesDelayed
 	return f
 }
 
@@ -119,7 +121,7 @@ func (f *fault) findCause() string {
 	switch {
 	case f.onlyMaintains():
 		return f.source.Operation
-	case nemesis.Recorded(f.Event).Stalls() || f.hitsIn(crashpoint.Stall):
+	case catalogue.Recorded(f.Event).Stalls || f.hitsIn(crashpoint.Stall):
 		return stalledDisk
 	case len(f.hits) > 0:
 		return crashPoint + " " + f.hits[len(f.hits)-1].Hit.Point
@@ -135,7 +137,7 @@ func (f *fault) findCause() string {
 		return f.Fault
 	case slices.ContainsFunc(f.killed, func(node string) bool { return f.lost[node] != nil }):
 		return PowerLoss
-	case len(f.killed) > 0 && slices.Contains(nemesis.Recorded(f.Event).Groups, "stop"):
+	case len(f.killed) > 0 && slices.Contains(catalogue.Recorded(f.Event).Groups, "stop"):
 		return Shutdown
 	case len(f.killed) > 0:
 		return Kill
@@ -156,7 +158,7 @@ func (f *fault) restarts() bool {
 }
 
 // tears reports whether the fault cuts the power in the middle of a write.
-func (f *fault) tears() bool { return nemesis.Recorded(f.Event).TearsWrites() }
+func (f *fault) tears() bool { return catalogue.Recorded(f.Event).TearsWrites() }
 
 // hitsIn reports whether the fault hit a crash point in the given mode.
 func (f *fault) hitsIn(mode crashpoint.Mode) bool {
@@ -212,7 +214,7 @@ func (f *fault) damagedFile(s *symptom) string {
 // describe returns the fault as a suspect for a symptom.
 func (f *fault) describe(s *symptom) checker.Suspect {
 	suspect := checker.Suspect{ID: f.ID, Fault: f.Fault, Cause: f.cause, At: f.begun, Nodes: f.Targets,
-		Effect: nemesis.EffectOf(f.Event), FirstStart: f.FirstStart, Within: f.source.Within,
+		Effect: catalogue.EffectOf(f.Event), FirstStart: f.FirstStart, Within: f.source.Within,
 		Text: f.withMaintenance(f.action(s)) + f.losses(s) + "." + f.whereText() + f.lastSteps(s)}
 	if len(f.hits) > 0 && len(s.nodes) > 0 && slices.Contains(f.TriggerKills, s.nodes[0]) {
 		suspect.Text += fmt.Sprintf(" Before that, %s lost power so that it would reach a crash point.", s.nodes[0])
@@ -226,8 +228,9 @@ func (f *fault) describe(s *symptom) checker.Suspect {
 		if f.FirstStart {
 			alone.Trigger = crashpoint.FirstStart // also for a hit during the recovery
 		}
-		if nemesis.Recorded(f.Event).SearchesCrashPoints() && !slices.Contains(suspect.Repeat, alone.Spell()) {
-			suspect.Repeat, suspect.Points = append(suspect.Repeat, alone.Spell()), append(suspect.Points, c.Hit.Point)
+		if crashfault.IsSearch(catalogue.Recorded(f.Event)) && !slices.Contains(suspect.Repeat, crashfault.Spell(&alone)) {
+			suspect.Repeat, suspect.Points = append(suspect.Repeat, crashfault.Spell(&alone)),
+				append(suspect.Points, c.Hit.Point)
 		}
 	}
 	return suspect
@@ -275,7 +278,7 @@ func (f *fault) action(s *symptom) string {
 		when = "by " + format.Time(f.injected)
 	case f.tears():
 		did = "lost power in the middle of a write"
-	case nemesis.Recorded(f.Event).DiscardsUnsynced() && f.cause == PowerLoss:
+	case catalogue.Recorded(f.Event).DiscardsUnsynced() && f.cause == PowerLoss:
 		did = was + " shut down and then lost power"
 	case f.cause == PowerLoss:
 		who, did = f.names(f.killed), "lost power"

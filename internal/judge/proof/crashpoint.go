@@ -6,11 +6,12 @@ import (
 
 	"coup/cluster/crashpoint"
 	"coup/nemesis"
+	"coup/nemesis/crashfault"
 )
 
 // atCrashPoint checks a fault that uses crash points against the report of the node's disk.
 func (v *verifier) atCrashPoint(fault nemesis.Fault) {
-	c, pattern := v.CrashPoint, fault.CrashPattern()
+	c, pattern := v.CrashPoint, crashfault.PatternOf(fault)
 	switch {
 	case c == nil, c.Hit == nil && pattern != "" && c.Missed == "":
 		v.missing("no node reported a crash point")

@@ -7,6 +7,7 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // stopped checks the process states of nodes that a fault claims to have killed or paused.
@@ -31,7 +32,7 @@ func (v *verifier) stopped(class string, wanted []nemesis.Evidence) {
 			v.contradict("%s is %s, but the fault's targets are %s", node, want, strings.Join(v.Targets, " "))
 		}
 	}
-	if len(v.Processes) == 0 || !nemesis.Recorded(v.Event).Halts {
+	if len(v.Processes) == 0 || !catalogue.Recorded(v.Event).Halts {
 		return
 	}
 	for _, node := range v.Targets {
@@ -58,7 +59,7 @@ func (v *verifier) alive(installed nemesis.Event) {
 			v.contradict("%s is recorded as having been dead, but its process still has pid %d", node, p.PID)
 		}
 	}
-	halted := nemesis.Recorded(v.Event).Halts
+	halted := catalogue.Recorded(v.Event).Halts
 	for _, node := range slices.Sorted(maps.Keys(installed.Processes)) {
 		if _, seen := v.Processes[node]; !seen && !v.run.Simulated && (halted || len(v.Processes) == 0) {
 			v.missing("the process of %s was not inspected", node)
@@ -147,7 +148,7 @@ func (v *verifier) restored(class string) {
 		return
 	}
 	if v.Members == nil {
-		if v.Kind == nil || slices.Contains(nemesis.Recorded(v.Event).Wants(), nemesis.OfMembers) {
+		if v.Kind == nil || slices.Contains(catalogue.Recorded(v.Event).Wants(), nemesis.OfMembers) {
 			v.needs(nemesis.OfMembers)
 		}
 		return

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
 )
 
 // A Discrepancy is a claim about a fault that the evidence does not support.
@@ -71,7 +73,7 @@ func departures(events []nemesis.Event, run Run) map[string]time.Duration {
 	left := map[string]time.Duration{}
 	for _, e := range events {
 		for _, node := range e.Targets {
-			if e.Phase == nemesis.Heal && nemesis.Recorded(e).Class == nemesis.ClassMembership &&
+			if e.Phase == nemesis.Heal && catalogue.Recorded(e).Class == nemesis.ClassMembership &&
 				!slices.Contains(run.Members, node) {
 				left[node] = e.Start
 			}
@@ -99,7 +101,7 @@ func (h *history) overlaps(events []nemesis.Event) (discrepancies []Discrepancy)
 		if e.Phase != nemesis.Heal || e.Result != nemesis.ResultHealed {
 			continue
 		}
-		class, begun := nemesis.Recorded(e).Class, h.installed[e.ID]
+		class, begun := catalogue.Recorded(e).Class, h.installed[e.ID]
 		if before, any := last[class]; any && class != "" && begun.Start < before.End {
 			discrepancies = append(discrepancies, Discrepancy{ID: e.ID, Phase: nemesis.Install, Text: fmt.Sprintf(
 				"it began at %s, while %s, of the same class, was active until %s", at(begun.Start),
@@ -130,7 +132,7 @@ func (v *verifier) contradict(format string, arguments ...any) {
 }
 
 // fault returns the definition of the event's fault.
-func (v *verifier) fault() nemesis.Fault { return nemesis.Recorded(v.Event) }
+func (v *verifier) fault() nemesis.Fault { return catalogue.Recorded(v.Event) }
 
 // evidence holds, for each kind of evidence, a test for its presence and the message for its absence.
 var evidence = map[nemesis.Evidence]struct {
@@ -171,14 +173,14 @@ func (v *verifier) needs(e nemesis.Evidence) {
 
 // gaveUp reports whether an injection asked for maintenance, and claims to have done and tested nothing else.
 func gaveUp(e nemesis.Event) bool {
-	return e.Untested != "" && nemesis.Recorded(e).Maintenance() != "" && len(e.Processes)+len(e.Links) == 0 &&
+	return e.Untested != "" && catalogue.Recorded(e).Maintenance != "" && len(e.Processes)+len(e.Links) == 0 &&
 		e.Membership == nil
 }
 
 // install checks the evidence that a fault was active.
 func (v *verifier) install() {
-	fault := nemesis.Recorded(v.Event)
-	if gaveUp(v.Event) || fault.RecordsActions() { // a combination has not done anything yet
+	fault := catalogue.Recorded(v.Event)
+	if gaveUp(v.Event) || player.RecordsActions(fault) { // a combination has not done anything yet
 		return
 	}
 	class, wanted := fault.Class, fault.Wants()
@@ -218,7 +220,7 @@ func (v *verifier) install() {
 			v.contradict("its proof ran in %s, but its targets are %s", s.Node, strings.Join(v.Targets, " "))
 		}
 	}
-	if fault.UsesCrashPoints() {
+	if fault.UsesCrashPoints {
 		v.atCrashPoint(fault)
 	} else if _, event, triggered := strings.Cut(v.Fault, "@"); triggered {
 		switch s := v.Sprung; {
@@ -242,14 +244,14 @@ func (v *verifier) heal() {
 	if gaveUp(installed) {
 		return
 	}
-	if v.fault().RecordsActions() {
+	if player.RecordsActions(v.fault()) {
 		v.combined()
 	}
 	v.partsActed()
-	if v.fault().Maintenance() != "" && v.Untested == "" && !nemesis.AnySucceeded(installed.Maintenance) {
+	if v.fault().Maintenance != "" && v.Untested == "" && !nemesis.AnySucceeded(installed.Maintenance) {
 		v.needs(nemesis.OfMaintenance)
 	}
-	class := nemesis.Recorded(v.Event).Class
+	class := catalogue.Recorded(v.Event).Class
 	if len(installed.Links) > 0 && !v.unreachable() {
 		v.needs(nemesis.OfLinks)
 	}

@@ -16,7 +16,7 @@ import (
 	"coup/checker/model"
 	"coup/checker/txn"
 	"coup/internal/judge/failure"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // Rule explains a name that a report uses.
@@ -143,7 +143,7 @@ func findExactly(name string) (Rule, bool) {
 
 // FindFault explains the built-in fault with the given name. That may also be the name of a rule, as "loss" is.
 func FindFault(name string) (Rule, bool) {
-	for _, f := range nemesis.Every() {
+	for _, f := range catalogue.Every() {
 		if f.Name == name {
 			return Rule{Name: name, Kind: Fault, Meaning: sentence(f.Summary), Look: "`coup faults " + name + "`."}, true
 		}

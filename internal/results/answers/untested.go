@@ -11,6 +11,8 @@ import (
 	"coup/history"
 	"coup/internal/judge"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/primitive"
 )
 
 // notTested lists the gaps of a test, the widest first.
@@ -72,7 +74,7 @@ func attemptedClasses(s *record.Scope, f checker.Failure) (classes []string) {
 		names = append(names, suspect.Fault)
 	}
 	for _, name := range names {
-		fault, _ := nemesis.Find(name)
+		fault, _ := catalogue.Find(name)
 		classes = append(classes, fault.Class)
 	}
 	switch f.Kind {
@@ -89,7 +91,7 @@ func unseenSnapshot(s *record.Scope) string {
 		return ""
 	case s.Snapshots != nil && !*s.Snapshots:
 		return "no snapshot was seen"
-	case s.Leaders <= 1 && !slices.Contains(s.Injected, nemesis.IsolateLeader.Name):
+	case s.Leaders <= 1 && !slices.Contains(s.Injected, primitive.IsolateLeader.Name):
 		return ""
 	case s.LogBounds:
 		return "no node was seen to catch up from a snapshot"
@@ -107,7 +109,7 @@ func NextStep(r checker.Report) string {
 	}
 	// The steps that let every fault find more come before those that add faults.
 	registers := s.Keys > 0 || s.Consistency != nil
-	replicated := slices.Contains(s.Injected, nemesis.IsolateLeader.Name)
+	replicated := slices.Contains(s.Injected, primitive.IsolateLeader.Name)
 	simulated := len(s.Background) > 0
 	switch {
 	case registers && slices.Contains(s.Operations, history.Write) && !slices.Contains(s.Operations, history.CAS):

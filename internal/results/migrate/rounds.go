@@ -12,6 +12,8 @@ import (
 	"coup/cluster/crashpoint"
 	"coup/internal/faultspec"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
 	"coup/nemesis/script"
 )
 
@@ -101,7 +103,7 @@ func (e Event) current() nemesis.Event {
 func (a storedAction) current() nemesis.ScriptAction {
 	a.Summarized = a.Summarized || a.Actor == "steering"
 	switch e := a.Install; {
-	case a.Actor == "" || a.Operation != "" || !nemesis.Recorded(e).Combines():
+	case a.Actor == "" || a.Operation != "" || !player.Combines(catalogue.Recorded(e)):
 	case e.Connections != nil || e.Effect.Network != faultspec.NetworkIntact:
 		a.Name = nemesis.HoldMessages
 	case len(e.Targets) == 0:
@@ -114,7 +116,7 @@ func (a storedAction) current() nemesis.ScriptAction {
 
 // convertRound converts an entry of a stored schedule, if it is a round.
 func convertRound(entry jsonObject) {
-	if valueAt[string](entry, "fault") != nemesis.CombinationFault {
+	if valueAt[string](entry, "fault") != player.CombinationFault {
 		return
 	}
 	var round *storedRound

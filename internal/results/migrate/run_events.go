@@ -9,6 +9,8 @@ import (
 
 	"coup/checker/record"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/reconfig"
 	"coup/nemesis/strategy"
 )
 
@@ -26,7 +28,7 @@ func (r Run) Faults(stored []Event) []nemesis.Event {
 		e.FirstStart = e.FirstStart || e.ID < 0
 		readSentences(&e.Outcome)
 		if e.Phase == nemesis.Install {
-			e.Effect = nemesis.EffectOf(*e)
+			e.Effect = catalogue.EffectOf(*e)
 			e.Load = loadOf(nemesis.Planned{Fault: e.Fault, Brief: e.Brief, Follows: e.Follows, Load: e.Load})
 		}
 	}
@@ -38,7 +40,7 @@ func addKind(e *nemesis.Event) {
 	if e.Kind != nil || e.Shown == nil {
 		return
 	}
-	if f, builtIn := nemesis.Find(e.Fault); !builtIn || !slices.Contains(f.Evidence, nemesis.OfCommand) {
+	if f, builtIn := catalogue.Find(e.Fault); !builtIn || !slices.Contains(f.Evidence, nemesis.OfCommand) {
 		e.Kind = &nemesis.Kind{Class: nemesis.ClassOperator}
 	}
 }
@@ -68,7 +70,7 @@ func readSentences(o *nemesis.Outcome) {
 var openingLoads = map[string]strategy.Load{
 	"kill-isolated-leader": strategy.Focus, "deposed-candidate": strategy.Focus, "kill-all-stalled": strategy.Focus,
 	"kill-all-syncing": strategy.Burst, "kill-node": strategy.Burst, "crash-point": strategy.Burst,
-	"stall-point": strategy.Burst, nemesis.ChangeRoles: strategy.Burst,
+	"stall-point": strategy.Burst, reconfig.ChangeRoles: strategy.Burst,
 	"torn-write": strategy.Lull, "fail-fsync": strategy.Lull,
 }
 

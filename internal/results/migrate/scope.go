@@ -6,6 +6,7 @@ import (
 	"coup/checker/record"
 	"coup/checker/stats"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // impactSummary holds the fields of a verdict from which its disruptions can be counted in part.
@@ -24,7 +25,7 @@ func (s impactSummary) disruptions() *record.Disruptions {
 		}
 	}
 	for _, i := range s.Impact {
-		fault, _ := nemesis.Find(i.Fault)
+		fault, _ := catalogue.Find(i.Fault)
 		if i.Fault == stats.LeaderExit || fault.Kills() && fault.Role.Is == nemesis.RoleLeader {
 			d.AddFailover(i.Recovery)
 		}

@@ -12,6 +12,7 @@ import (
 	"coup/internal/judge"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
+	"coup/nemesis/player"
 )
 
 // scopeOfScript returns the scope of a run with one script, whose actions last a second each.
@@ -39,8 +40,8 @@ func TestOnlyActionsThatOverlapAreASituation(t *testing.T) {
 // Catches a cluster that gets no time to reconnect, or for a slow start, after a combination.
 func TestTheRecoveryFromACombinationAllowsForItsEffects(t *testing.T) {
 	faults, err := judge.JoinFaults([]nemesis.Event{
-		{ID: 1, Fault: nemesis.CombinationFault, Phase: nemesis.Install, Outcome: nemesis.Outcome{Targets: []string{"n1"}}},
-		{ID: 1, Fault: nemesis.CombinationFault, Phase: nemesis.Heal, Outcome: nemesis.Outcome{Result: nemesis.ResultHealed,
+		{ID: 1, Fault: player.CombinationFault, Phase: nemesis.Install, Outcome: nemesis.Outcome{Targets: []string{"n1"}}},
+		{ID: 1, Fault: player.CombinationFault, Phase: nemesis.Heal, Outcome: nemesis.Outcome{Result: nemesis.ResultHealed,
 			Crashes: 1, Links: []cluster.Link{{From: "n1", To: "n2"}}, Combination: &nemesis.Combination{
 				Summary: &nemesis.ActionSummary{Killed: map[string]cluster.ProcessState{"n2": {State: "dead"}}}}}}})
 	require.NoError(t, err)

@@ -13,13 +13,14 @@ import (
 	"coup/internal/results/answers"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
+	"coup/nemesis/reconfig"
 )
 
 // The requests of a fault are split over its two events. A change from the first that is missing in a listing from the
 // second must be a violation, and both reports must show the requests as text.
 func TestMembershipRequestsAreCheckedAndShown(t *testing.T) {
 	event := func(phase nemesis.Phase, result nemesis.Result, requests ...membership.Request) nemesis.Event {
-		return nemesis.Event{ID: 1, Fault: nemesis.ConcurrentReconfig, Phase: phase, Outcome: nemesis.Outcome{Result: result,
+		return nemesis.Event{ID: 1, Fault: reconfig.ConcurrentReconfig, Phase: phase, Outcome: nemesis.Outcome{Result: result,
 			Membership: &membership.History{Version: membership.Version, Initial: membership.Config{Voters: []string{"n1"}},
 				Requests: requests}}}
 	}
@@ -36,7 +37,7 @@ func TestMembershipRequestsAreCheckedAndShown(t *testing.T) {
 					Listed: &membership.Config{Voters: []string{"n1"}}, Consistency: membership.Linearizable}),
 		})
 		require.NoError(t, err)
-		evidence := record.Evidence{Faults: faults, Plan: []record.Plan{{Fault: nemesis.ConcurrentReconfig, Count: 1}}}
+		evidence := record.Evidence{Faults: faults, Plan: []record.Plan{{Fault: reconfig.ConcurrentReconfig, Count: 1}}}
 		verdict := checker.Judge(t.Context(), evidence, checker.Options{})
 		var got record.Verdict
 		for _, c := range verdict.Checkers {

@@ -20,6 +20,7 @@ import (
 	"coup/internal/judge"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
+	"coup/nemesis/primitive"
 )
 
 var started = time.Date(2026, 5, 4, 3, 2, 1, 0, time.UTC)
@@ -103,7 +104,7 @@ func TestARunIsRecordedAndChecked(t *testing.T) {
 	require.Equal(t, i, loaded)
 	require.Equal(t, []record.Fault{{
 		ID: 1, Name: "kill-leader", Class: "process", Targets: []string{"n1"}, Down: []string{"n1"}, Halted: []string{"n1"},
-		Killed: []string{"n1"}, Effect: nemesis.KillLeader.Declared(),
+		Killed: []string{"n1"}, Effect: primitive.KillLeader.Declared(),
 		Attempt: record.Installed, Healing: record.Healed,
 		Begun: ms(8000), From: ms(8100), To: ms(12_000), Cleared: ms(12_500),
 	}}, evidence.Faults)

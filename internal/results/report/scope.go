@@ -12,6 +12,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // A ScopeLine is one statement about the scope of a verdict.
@@ -121,7 +122,7 @@ const mostNames = 4
 func byClass(names []string) string {
 	counts := map[string]int{}
 	for _, name := range names {
-		if f, _ := nemesis.Find(name); f.Maintenance() != "" {
+		if f, _ := catalogue.Find(name); f.Maintenance != "" {
 			counts["maintenance"]++
 		} else {
 			counts[cmp.Or(f.Class, nemesis.ClassOther)]++

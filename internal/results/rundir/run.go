@@ -18,6 +18,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/results/migrate"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // Schema is the version of run.json and verdict.json.
@@ -164,7 +165,7 @@ func (r *Run) Fault(e nemesis.Event) error {
 	r.lines[FileFaults]++
 	r.markLogs(e)
 	if e.Phase == nemesis.Install {
-		e.Effect = nemesis.EffectOf(e)
+		e.Effect = catalogue.EffectOf(e)
 	}
 	if e.Reason != "" && e.Result != nemesis.ResultSkipped {
 		e.HungShutdown = new(e.ShutdownHung())

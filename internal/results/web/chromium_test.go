@@ -30,6 +30,7 @@ import (
 	"coup/internal/results/report"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // chromium starts a browser that can reach only this machine.
@@ -292,7 +293,7 @@ func lengthy(t *testing.T, results string) {
 	require.NoError(t, rundir.WriteJSON(filepath.Join(dir, "run.json"), map[string]any{
 		"schema": 1, "environment": "docker", "seed": uint64(1<<64 - 1),
 		"versions": map[string]string{"hashicorp": "v1.7.3"},
-		"options":  map[string]any{"system": "hashicorp", "nodes": 5, "faults": nemesis.Names(nemesis.Every())},
+		"options":  map[string]any{"system": "hashicorp", "nodes": 5, "faults": nemesis.Names(catalogue.Every())},
 	}))
 	require.NoError(t, rundir.WriteJSON(filepath.Join(dir, "verdict.json"), map[string]any{
 		"schema": 1, "verdict": record.Inconclusive, "took_ns": 72 * time.Hour,

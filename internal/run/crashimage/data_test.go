@@ -13,6 +13,7 @@ import (
 	"coup/cluster"
 	"coup/history"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/workload"
 )
 
@@ -129,7 +130,7 @@ func TestADelayOfTheRunExtendsTheBoundOfALossInAnImage(t *testing.T) {
 func TestFaultsThatExcuseAFailureHaveNoImages(t *testing.T) {
 	var events []nemesis.Event
 	for i, name := range []string{"kill-node", "fail-fsync", "pause-leader", "kill-node", "jump-clock", "torn-write"} {
-		_, known := nemesis.Find(name)
+		_, known := catalogue.Find(name)
 		require.True(t, known, name)
 		e := nemesis.Event{ID: i, Fault: name, Phase: nemesis.Install, Start: time.Duration(10 * i)}
 		if e.Result, e.Targets = nemesis.ResultInstalled, []string{"n1"}; name == "kill-node" {

@@ -20,6 +20,7 @@ import (
 	"coup/internal/judge/failure"
 	"coup/internal/judge/imagetrial"
 	"coup/nemesis"
+	"coup/nemesis/crashfault"
 )
 
 // recordOf returns the facts of a trial that had a problem, without its events.
@@ -106,7 +107,7 @@ func (e *explorer) events(t *trial) []nemesis.Event {
 		}
 	}
 	at := max(s.instant.Sub(e.Clock), time.Millisecond) // the nodes start before the run's clock does
-	install := nemesis.Event{ID: e.LastID + 1 + len(e.Failures), Fault: nemesis.CrashPointSearch, Seed: &e.Seed,
+	install := nemesis.Event{ID: e.LastID + 1 + len(e.Failures), Fault: crashfault.SearchName, Seed: &e.Seed,
 		Phase: nemesis.Install, Start: at, End: at, FirstStart: firstStart}
 	heal := install
 	install.Outcome = nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: targets, CrashPoint: hits[0]}

@@ -9,6 +9,8 @@ import (
 	"coup/internal/faultspec"
 	"coup/internal/judge"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
 )
 
 // damageRule ends a damage with the restart after a power loss, because the run itself checks that recovery.
@@ -26,16 +28,16 @@ func Excluded(events []nemesis.Event) (periods []record.Span) {
 		if e.Phase != nemesis.Install || e.Result == nemesis.ResultSkipped || e.FirstStart {
 			continue
 		}
-		f, period := nemesis.Recorded(e), record.Span{From: e.Start, To: healed(events, e.ID)}
-		switch files := nemesis.EffectOf(e).Files; {
-		case damageRule.MayDamage(files), f.RecordsActions():
+		f, period := catalogue.Recorded(e), record.Span{From: e.Start, To: healed(events, e.ID)}
+		switch files := catalogue.EffectOf(e).Files; {
+		case damageRule.MayDamage(files), player.RecordsActions(f):
 			for _, d := range damages {
 				if d.Fault.ID == e.ID {
 					period.To = max(period.To, d.To)
 				}
 			}
-		case f.Custom() && f.Class != nemesis.ClassNetwork: // it may have stopped something that the recovery needs
-		case files == faultspec.FilesDelayed, f.UsesCrashPoints(), f.Scenario() == nemesis.UnderLoad,
+		case f.Custom && f.Class != nemesis.ClassNetwork: // it may have stopped something that the recovery needs
+		case files == faultspec.FilesDelayed, f.UsesCrashPoints, f.Scenario == nemesis.UnderLoad,
 			slices.Equal(f.Wants(), []nemesis.Evidence{nemesis.OfDeath}),
 			f.Class == nemesis.ClassNetwork, f.Class == nemesis.ClassProcess, f.Class == nemesis.ClassMessages:
 			continue

@@ -11,6 +11,7 @@ import (
 	"coup/cluster/disktrace"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
+	"coup/nemesis/crashfault"
 )
 
 const (
@@ -70,7 +71,7 @@ type Plan struct {
 // New returns the plan of a run.
 func New(r Run) Plan {
 	p, s := Plan{run: r}, r.Spec
-	i := slices.IndexFunc(s.Faults, nemesis.Fault.UsesCrashImages)
+	i := slices.IndexFunc(s.Faults, crashfault.UsesImages)
 	if i < 0 || !r.Possible || s.MaxLeadership > 0 || r.Continues != nil {
 		return p
 	}
@@ -84,8 +85,8 @@ func New(r Run) Plan {
 			}
 		}
 	}
-	p.FirstStart, _ = s.Faults[i].FirstStart()
-	others := func(f nemesis.Fault) bool { return !f.UsesCrashImages() && f.Maintenance() == "" }
+	p.FirstStart, _ = crashfault.HitsFirstStart(s.Faults[i])
+	others := func(f nemesis.Fault) bool { return !crashfault.UsesImages(f) && f.Maintenance == "" }
 	p.sole = s.Recorded == nil && s.Adaptive && !slices.ContainsFunc(s.Faults, others) && s.Duration >= soleImagesFrom
 	p.Records = p.sole || p.Only != nil || s.Recorded == nil && s.Recipe == "" &&
 		(s.Duration >= schedule.LongRun || r.Owed > 0)

@@ -13,10 +13,11 @@ import (
 	"coup/internal/run/crashimage"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 func runOf(t *testing.T, faults string, duration time.Duration) Run {
-	all, err := nemesis.Parse(faults)
+	all, err := catalogue.Parse(faults)
 	require.NoError(t, err)
 	return Run{Possible: true, Spec: schedule.Spec{Faults: all, Adaptive: true, Duration: duration}}
 }

@@ -11,6 +11,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge/failure"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // An Ending describes how the workload of a run has ended.
@@ -80,7 +81,7 @@ func (p Plan) mayGoPastFailure(e Ending) bool {
 func mayLeaveNetworkFault(events []nemesis.Event) bool {
 	return slices.ContainsFunc(events, func(e nemesis.Event) bool {
 		return e.Phase == nemesis.Install && e.Result != nemesis.ResultSkipped && !e.FirstStart &&
-			nemesis.EffectOf(e).Network != faultspec.NetworkIntact &&
+			catalogue.EffectOf(e).Network != faultspec.NetworkIntact &&
 			!slices.ContainsFunc(events, func(h nemesis.Event) bool { return h.ID == e.ID && h.Result == nemesis.ResultHealed })
 	})
 }

@@ -47,7 +47,7 @@ func (p *Plan) adapt(r Request) error {
 	o.EssentialsFrom = max(cmp.Or(r.DefaultDuration, runner.Defaults().Duration), durationFailovers*failover)
 	o.MayBlock = nil
 	for _, f := range p.Faults {
-		if f.Stalls() && !r.Selection.Named(f) && !r.System.Traits().SurvivesDiskStall {
+		if f.Stalls && !r.Selection.Named(f) && !r.System.Traits().SurvivesDiskStall {
 			o.MayBlock = append(o.MayBlock, f.Name)
 		}
 	}

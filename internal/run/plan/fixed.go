@@ -11,6 +11,7 @@ import (
 	"coup/internal/run/runner"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // ErrNoTime is the reason given for a fault that was selected through a group and does not fit into the run.
@@ -52,7 +53,7 @@ func slowDown(o *runner.Options, failover time.Duration) bool {
 // faults and adds as many random others as fit. In both cases the run may take up to twice its duration, until enough
 // operations have overlapped each fault.
 func stretch(o *runner.Options, faults []nemesis.Fault, named func(nemesis.Fault) bool,
-	durationChosen, intervalChosen bool) (kept []nemesis.Fault, skipped []nemesis.LeftOut) {
+	durationChosen, intervalChosen bool) (kept []nemesis.Fault, skipped []catalogue.LeftOut) {
 	if kept = faults; durationChosen {
 		kept, skipped = DropFaults(*o, faults, func(f nemesis.Fault) int { return Priority(f, named) }, intervalChosen)
 	}
@@ -92,7 +93,7 @@ func stretch(o *runner.Options, faults []nemesis.Fault, named func(nemesis.Fault
 // It keeps faults in ascending order of priority, and breaks ties at random from the seed. A fault whose priority is 0
 // is always kept.
 func DropFaults(o runner.Options, faults []nemesis.Fault, priority func(nemesis.Fault) int,
-	intervalChosen bool) (kept []nemesis.Fault, skipped []nemesis.LeftOut) {
+	intervalChosen bool) (kept []nemesis.Fault, skipped []catalogue.LeftOut) {
 	lanes := map[string][]nemesis.Fault{"": faults}
 	if o.Overlap {
 		lanes = nemesis.ByClass(faults)
@@ -119,7 +120,7 @@ func DropFaults(o runner.Options, faults []nemesis.Fault, priority func(nemesis.
 	}
 	for _, f := range faults {
 		if out[f.Name] {
-			skipped = append(skipped, nemesis.LeftOut{Fault: f, Reason: ErrNoTime})
+			skipped = append(skipped, catalogue.LeftOut{Fault: f, Reason: ErrNoTime})
 		} else {
 			kept = append(kept, f)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/primitive"
 )
 
 // Catches a run that is rejected because a group has more faults than fit its duration, one that skips a fault that the
@@ -40,7 +41,7 @@ func TestFaultsThatDoNotFitAreOmitted(t *testing.T) {
 // Catches a short run that is rejected with one seed and accepted with another, and one that lacks the most revealing
 // fault.
 func TestNoSeedRefusesAShortRun(t *testing.T) {
-	many := append(stops(34), nemesis.KillLeader)
+	many := append(stops(34), primitive.KillLeader)
 	for duration := 3500 * time.Millisecond; duration < 13*time.Second; duration += 250 * time.Millisecond {
 		refused := 0
 		for seed := range uint64(40) {

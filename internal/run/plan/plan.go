@@ -13,6 +13,9 @@ import (
 	"coup/cluster"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/maintenance"
+	"coup/nemesis/player"
 	"coup/nemesis/script"
 	"coup/systems"
 	"coup/workload"
@@ -22,8 +25,8 @@ import (
 type Request struct {
 	Options   runner.Options
 	System    systems.System
-	Cluster   cluster.Cluster   // a dry run of the environment
-	Selection nemesis.Selection // not used with a recipe
+	Cluster   cluster.Cluster     // a dry run of the environment
+	Selection catalogue.Selection // not used with a recipe
 	// IfPossible lists selected faults that an adaptive schedule must test, unless the cluster does not support them.
 	IfPossible []nemesis.Fault
 	Chosen     Chosen
@@ -49,7 +52,7 @@ type Plan struct {
 	Faults  []nemesis.Fault // those that will be injected
 	// Possible also has the faults that were skipped only for lack of time.
 	Possible []nemesis.Fault
-	Skipped  []nemesis.LeftOut
+	Skipped  []catalogue.LeftOut
 }
 
 // A PowerLossError reports that the user requires a power loss where a killed node keeps its unsynced writes.
@@ -68,7 +71,7 @@ func Make(r Request) (Plan, error) {
 	if err := p.fitPowerLoss(r); err != nil {
 		return p, err
 	}
-	if recipe, err := nemesis.FindRecipe(p.Options.Recipe); err == nil {
+	if recipe, err := catalogue.FindRecipe(p.Options.Recipe); err == nil {
 		p.Faults = recipe.Kinds()
 	} else if err := p.fitFaults(r); err != nil {
 		return p, err
@@ -85,7 +88,7 @@ func Make(r Request) (Plan, error) {
 func Spell(faults []nemesis.Fault) []string {
 	spelled := []string{}
 	for _, f := range faults {
-		spelled = append(spelled, nemesis.Spell(f))
+		spelled = append(spelled, catalogue.Spell(f))
 	}
 	return spelled
 }
@@ -145,7 +148,7 @@ func (p *Plan) fitFaults(r Request) (err error) {
 		return &systems.OptionError{Option: option, Problem: "a script times its own steps: omit --" + option}
 	} else if adaptive && option != "" {
 		return &systems.OptionError{Option: option, Problem: fmt.Sprintf(
-			"the group %s times its faults adaptively: omit --%s, or use --faults all", nemesis.Default, option)}
+			"the group %s times its faults adaptively: omit --%s, or use --faults all", catalogue.Default, option)}
 	}
 	if p.Faults, p.Skipped, err = r.Selection.On(r.Cluster); err != nil {
 		return &systems.OptionError{Option: "faults", Problem: err.Error()}
@@ -170,7 +173,7 @@ func (p *Plan) fitFaults(r Request) (err error) {
 
 // checkScriptedOperations returns an error if a script names a maintenance operation that the system lacks.
 func checkScriptedOperations(r Request) error {
-	declared := nemesis.MaintenanceAmong(systems.Faults(r.System))
+	declared := maintenance.Among(systems.Faults(r.System))
 	for _, step := range cmp.Or(r.Selection.Script(), new(script.Script)).Steps {
 		if step.Operation == "" || slices.Contains(declared, step.Operation) {
 			continue
@@ -179,19 +182,19 @@ func checkScriptedOperations(r Request) error {
 		if len(declared) > 0 {
 			hint = ": use " + strings.Join(declared, " or ")
 		}
-		return fmt.Errorf("%s: the system has no maintenance operation %q%s", nemesis.ScriptFault, step.Operation, hint)
+		return fmt.Errorf("%s: the system has no maintenance operation %q%s", player.ScriptFault, step.Operation, hint)
 	}
 	return nil
 }
 
 // skip omits the faults for which reason returns an error, unless the user named them.
-func (p *Plan) skip(s nemesis.Selection, reason func(nemesis.Fault) error) {
+func (p *Plan) skip(s catalogue.Selection, reason func(nemesis.Fault) error) {
 	p.Faults = slices.DeleteFunc(p.Faults, func(f nemesis.Fault) bool {
 		err := reason(f)
 		if err == nil || s.Named(f) {
 			return false
 		}
-		p.Skipped = append(p.Skipped, nemesis.LeftOut{Fault: f, Reason: err})
+		p.Skipped = append(p.Skipped, catalogue.LeftOut{Fault: f, Reason: err})
 		return true
 	})
 }

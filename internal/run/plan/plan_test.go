@@ -11,6 +11,8 @@ import (
 	"coup/cluster/memory"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/maintenance"
 	"coup/nemesis/strategy"
 	"coup/systems"
 	"coup/systems/inprocess"
@@ -18,7 +20,7 @@ import (
 
 // request asks for a run of a server on a simulated cluster.
 func request(t *testing.T, faults string) Request {
-	selection, err := nemesis.Choose(faults)
+	selection, err := catalogue.Choose(faults)
 	require.NoError(t, err)
 	server := &systems.Server{SystemName: "store", Leads: true}
 	o := runner.Defaults()
@@ -161,7 +163,7 @@ func TestAScriptNeedsTheOperationThatItNames(t *testing.T) {
 	_, err := Make(r)
 	require.ErrorContains(t, err, `no maintenance operation "compcat": it declares none`)
 
-	r.System.(*systems.Server).CustomFaults = nemesis.Maintenance{Name: "compact", Operation: "compact",
+	r.System.(*systems.Server).CustomFaults = maintenance.Operation{Name: "compact", F: "compact",
 		Workloads: []string{"registers"}}.Faults()
 	_, err = Make(r)
 	require.ErrorContains(t, err, `no maintenance operation "compcat": use compact`)

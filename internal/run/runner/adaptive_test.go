@@ -15,6 +15,8 @@ import (
 	"coup/history"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
+	"coup/nemesis/crashfault"
+	"coup/nemesis/reconfig"
 	"coup/nemesis/strategy"
 )
 
@@ -113,7 +115,7 @@ func TestAdaptiveWaitsForRecoveryAndNoLonger(t *testing.T) {
 
 // A burst has almost no reads, so it would keep a required fault from ever counting as tested.
 func TestARequiredFaultIsHeldWithoutABurst(t *testing.T) {
-	a := newAdaptiveTest(nemesis.CrashPointSearch)
+	a := newAdaptiveTest(crashfault.SearchName)
 	a.options.Bursts = true
 	events, _ := a.events()
 	require.Less(t, events[1].Start-events[0].End, 3*time.Second)
@@ -327,7 +329,7 @@ func TestFaultIDsContinueAfterTheFirstStart(t *testing.T) {
 	require.Greater(t, l.timeline.Load, l.timeline.Formed)
 }
 
-var essentialFaults = []string{"kill-leader", "isolate-leader", "kill-all-syncing", nemesis.ConcurrentReconfig}
+var essentialFaults = []string{"kill-leader", "isolate-leader", "kill-all-syncing", reconfig.ConcurrentReconfig}
 
 // Catches a slow machine on which the run passes after fewer kinds of faults, instead of taking longer.
 func TestTheEssentialsComeFirstAndOutlastTheDuration(t *testing.T) {
@@ -361,7 +363,7 @@ func TestARunWithoutAnEssentialIsInconclusive(t *testing.T) {
 		a := newAdaptiveTest(essentialFaults...)
 		a.options.EssentialsFrom = c.from
 		a.outcome = func(fault string, attempt int) nemesis.Result {
-			if fault == nemesis.ConcurrentReconfig && attempt <= c.misses {
+			if fault == reconfig.ConcurrentReconfig && attempt <= c.misses {
 				return nemesis.ResultIndeterminate
 			}
 			return nemesis.ResultInstalled

@@ -13,6 +13,9 @@ import (
 	"coup/cluster/crashpoint"
 	"coup/internal/format"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/crashfault"
+	"coup/nemesis/player"
 )
 
 // fileCrashPoints is the file in a run's directory that lists the crash points.
@@ -35,7 +38,7 @@ type crashPoints struct {
 func (c crashPoints) covered(faults []nemesis.Fault) []nemesis.Fault {
 	faults = slices.Clone(faults)
 	for i, f := range faults {
-		faults[i] = f.WithCoverage(c.coverage)
+		faults[i] = catalogue.WithCoverage(f, c.coverage)
 	}
 	return faults
 }
@@ -44,7 +47,7 @@ func (c crashPoints) covered(faults []nemesis.Fault) []nemesis.Fault {
 // continue. A run with a recorded schedule neither reads nor changes the coverage file, so that all replays behave
 // alike.
 func (r *running) watchCrashPoints(ctx context.Context) bool {
-	if !slices.ContainsFunc(slices.Concat(r.Faults, r.crash.firstStart), nemesis.Fault.UsesCrashPoints) {
+	if !slices.ContainsFunc(slices.Concat(r.Faults, r.crash.firstStart), crashfault.Uses) {
 		return true
 	}
 	r.crash.coverage = new(crashpoint.Coverage)
@@ -59,7 +62,7 @@ func (r *running) watchCrashPoints(ctx context.Context) bool {
 			return false
 		}
 	}
-	if err := nemesis.CollectCrashPoints(ctx, r.cluster, r.crash.coverage, crashpoint.FirstStart); err != nil {
+	if err := crashfault.CollectPoints(ctx, r.cluster, r.crash.coverage, crashpoint.FirstStart); err != nil {
 		r.problem("The nodes' disks could not be watched for crash points: %v.", err)
 		return false
 	}
@@ -75,7 +78,7 @@ func (r *running) reportCrashPoints(ctx context.Context) {
 	if r.cluster != nil {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
-		_ = nemesis.CollectCrashPoints(ctx, r.cluster, coverage, crashpoint.Load) // the run may have lost a machine
+		_ = crashfault.CollectPoints(ctx, r.cluster, coverage, crashpoint.Load) // the run may have lost a machine
 	}
 	if r.crash.damaged != nil {
 		r.noteCrashPoints("A crash point coverage file could not be used, so the search lacks its counts: %v.", r.crash.damaged)
@@ -84,10 +87,10 @@ func (r *running) reportCrashPoints(ctx context.Context) {
 		r.noteCrashPoints("The crash point coverage could not be saved, so the next run starts over: %v.", err)
 	}
 	s := coverage.Summary()
-	r.info.Scope.Snapshots = new(slices.ContainsFunc(s.SeenNow, nemesis.ShowsSnapshot))
+	r.info.Scope.Snapshots = new(slices.ContainsFunc(s.SeenNow, player.ShowsSnapshot))
 	text := describeCoverage(s, coverage.Path() != "")
 	unchecked := nemesis.Without(s.NeverHit, s.Imaged...)
-	if len(unchecked) > 0 && slices.ContainsFunc(r.Faults, nemesis.Fault.SearchesCrashPoints) {
+	if len(unchecked) > 0 && slices.ContainsFunc(r.Faults, crashfault.IsSearch) {
 		text += " More time is likely to cover more."
 	}
 	if err := os.WriteFile(filepath.Join(r.Run.Dir(), fileCrashPoints), listCrashPoints(s), 0o644); err != nil {

@@ -14,6 +14,7 @@ import (
 	"coup/internal/judge"
 	"coup/internal/judge/exits"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems"
 )
 
@@ -55,10 +56,10 @@ func (t *exitTracker) faulted(e nemesis.Event) {
 	if e.Phase == nemesis.Heal {
 		install := t.faultEvents[slices.IndexFunc(t.faultEvents, func(o nemesis.Event) bool { return o.ID == e.ID })]
 		for _, node := range install.Targets {
-			t.responses.await(node, e.End, excuses.BreaksDisk(nemesis.EffectOf(install)))
+			t.responses.await(node, e.End, excuses.BreaksDisk(catalogue.EffectOf(install)))
 		}
 		for _, a := range e.Actions() {
-			if excuses.BreaksDisk(nemesis.EffectOf(a.Install)) {
+			if excuses.BreaksDisk(catalogue.EffectOf(a.Install)) {
 				for _, node := range a.Install.Targets {
 					t.responses.await(node, e.End, true)
 				}

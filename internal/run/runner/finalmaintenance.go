@@ -8,6 +8,7 @@ import (
 	"coup/internal/judge"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
+	"coup/nemesis/maintenance"
 	"coup/workload"
 )
 
@@ -48,7 +49,7 @@ func (l *loop) unprovenMaintenance() (faults []nemesis.Fault) {
 	}
 	for _, operation := range slices.Sorted(maps.Keys(proven)) {
 		if f, has := l.injector.faults[nemesis.UnderLoad.Of(operation)]; has && !proven[operation] {
-			faults = append(faults, f.CallingOnce(victims))
+			faults = append(faults, maintenance.CallingOnce(f, victims))
 		}
 	}
 	return faults

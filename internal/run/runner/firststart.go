@@ -16,6 +16,9 @@ import (
 	"coup/internal/judge/exits"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/crashfault"
+	"coup/nemesis/primitive"
 )
 
 const (
@@ -37,7 +40,7 @@ const (
 
 // splitFirstStart moves the faults and schedule entries that act before the workload from s into the result.
 func (s *Setup) splitFirstStart() (c crashPoints) {
-	if !slices.ContainsFunc(s.Faults, nemesis.Fault.UsesCrashPoints) {
+	if !slices.ContainsFunc(s.Faults, crashfault.Uses) {
 		return c
 	}
 	replay := slices.ContainsFunc(s.Options.Schedule, func(p nemesis.Planned) bool { return p.CrashHits != nil })
@@ -51,7 +54,7 @@ func (s *Setup) splitFirstStart() (c crashPoints) {
 		return early
 	})
 	s.Faults = slices.DeleteFunc(slices.Clone(s.Faults), func(f nemesis.Fault) bool {
-		acts, only := f.FirstStart()
+		acts, only := crashfault.HitsFirstStart(f)
 		isOf := func(p nemesis.Planned) bool { return p.Fault == f.Name }
 		if replay {
 			acts = slices.ContainsFunc(c.replayed, isOf)
@@ -82,17 +85,17 @@ type firstStarts struct {
 func (r *running) crashFirstStarts(ctx context.Context, world *realtime, l *loop) bool {
 	l.lastID = schedule.LastID(r.Options.Spec(r.Faults).Plan())
 	s := &firstStarts{running: r, world: world, scene: nemesis.Scene{Cluster: r.cluster, View: world}}
-	if l.showingHint(func() error { return s.scene.AwaitCluster(ctx, 0) }) != nil {
+	if l.showingHint(func() error { return primitive.AwaitCluster(ctx, &s.scene, 0) }) != nil {
 		if len(r.crash.firstStart) > 0 {
 			s.fail(record.Inconclusive, "The first start was not tested, because the cluster did not form by itself in time.")
 		}
 		return true // the loop explains what is wrong
 	}
-	_ = nemesis.CollectCrashPoints(ctx, r.cluster, r.crash.coverage, crashpoint.FirstStart) // faults report a failure
+	_ = crashfault.CollectPoints(ctx, r.cluster, r.crash.coverage, crashpoint.FirstStart) // faults report a failure
 	defer r.images.repeatFirstStart(world.Now())()
 	for _, f := range r.crash.covered(r.crash.firstStart) {
-		_, only := f.FirstStart()
-		err := f.CanRepeatFirstStart(r.cluster)
+		_, only := crashfault.HitsFirstStart(f)
+		err := crashfault.CanRepeatFirstStart(f, r.cluster)
 		if err == nil && r.Options.ActionLog {
 			err = errors.New("an action log cannot span several clusters")
 		}
@@ -123,10 +126,10 @@ func (s *firstStarts) next(f nemesis.Fault, hits int, spent time.Duration) (p ne
 		return own[hits], true
 	}
 	p = nemesis.Planned{ID: s.loop.lastID + 1, Seed: s.Options.Seed, Fault: f.Name}
-	if f.CrashPattern() != "" {
+	if crashfault.PatternOf(f) != "" {
 		return p, hits < namedFirstStarts
 	}
-	if _, only := f.FirstStart(); only {
+	if _, only := crashfault.HitsFirstStart(f); only {
 		return p, spent < s.Options.Duration
 	}
 	if len(s.Faults) == 1 && !s.hasImages() {
@@ -148,7 +151,7 @@ func (s *firstStarts) run(ctx context.Context, f nemesis.Fault) (healthy bool) {
 	s.loop.start.crashing()
 	defer s.loop.endFirstStart()
 	hits, misses, failures, mostFailures := 0, 0, 0, firstStartFailures
-	if f.CrashPattern() != "" || s.Options.Reproduce {
+	if crashfault.PatternOf(f) != "" || s.Options.Reproduce {
 		mostFailures = 1
 	}
 	var skipped string
@@ -171,18 +174,18 @@ func (s *firstStarts) run(ctx context.Context, f nemesis.Fault) (healthy bool) {
 		} else {
 			hits, misses = hits+1, 0
 		}
-		failure := s.scene.AwaitCluster(ctx, exits.MaxStarts)
+		failure := primitive.AwaitCluster(ctx, &s.scene, exits.MaxStarts)
 		incident := record.Incident{Kind: record.IncidentNotFormed, Since: start, At: s.world.Now(),
 			Stalled: s.world.Stalled() - stalled, Nodes: s.crashed}
 		s.loop.handleExits(nil)
 		s.loop.searchLogs()
-		_ = nemesis.CollectCrashPoints(ctx, s.cluster, s.crash.coverage, crashpoint.FirstStart)
+		_ = crashfault.CollectPoints(ctx, s.cluster, s.crash.coverage, crashpoint.FirstStart)
 		if failure != nil && ctx.Err() == nil {
 			incident.Detail = strings.ReplaceAll(failure.Error(), "\n", "; ")
 			failures, healthy = failures+1, s.explain(ctx, incident, last)
 		}
 	}
-	_, only := f.FirstStart()
+	_, only := crashfault.HitsFirstStart(f)
 	state := StepDone
 	switch {
 	case failures > 0:
@@ -216,7 +219,7 @@ func (s *firstStarts) round(ctx context.Context, f nemesis.Fault, p nemesis.Plan
 		s.loop.recordFault(e)
 	}
 	start := s.world.Now()
-	installed, outcome := f.As(p).HitFirstStart(ctx, &scene)
+	installed, outcome := crashfault.HitFirstStart(ctx, catalogue.AsRecorded(f, p), &scene)
 	if s.crashed = outcome.Targets; installed != nil {
 		record(nemesis.Install, start, outcome)
 		start = s.world.Now()
@@ -230,10 +233,10 @@ func (s *firstStarts) startFromScratch(ctx context.Context) bool {
 	if !s.reconnect() {
 		return false
 	}
-	err := s.scene.StartFromScratch(ctx)
+	err := primitive.StartFromScratch(ctx, &s.scene)
 	if err != nil && ctx.Err() == nil {
 		s.problem("The cluster could not be started again on empty disks: %v. Use --faults %s=running to omit the "+
-			"first start.", err, nemesis.CrashPointSearch)
+			"first start.", err, crashfault.SearchName)
 	}
 	return err == nil
 }
@@ -245,7 +248,7 @@ func (s *firstStarts) explain(ctx context.Context, incident record.Incident, hit
 		alone := *hit
 		alone.Trigger = crashpoint.FirstStart // a later hit was triggered by a restart, but on files of the first start
 		incident.Hits = append(incident.Hits, record.CrashHit{Node: hit.Node, Point: hit.Hit.Point, At: incident.Since,
-			Repeat: format.Quote(alone.Spell())})
+			Repeat: format.Quote(crashfault.Spell(&alone))})
 	}
 	round := slices.DeleteFunc(slices.Clone(s.loop.exits.incidents),
 		func(i record.Incident) bool { return i.Exit == nil || i.At < incident.Since })

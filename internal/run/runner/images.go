@@ -20,6 +20,8 @@ import (
 	"coup/internal/run/crashimage"
 	"coup/internal/run/imageplan"
 	"coup/nemesis"
+	"coup/nemesis/crashfault"
+	"coup/nemesis/primitive"
 	"coup/systems"
 	"coup/workload"
 )
@@ -216,14 +218,14 @@ func (r *running) imageSetup(l *loop) (crashimage.Setup, error) {
 	check, traits := r.info.Check, r.System.Traits()
 	s := crashimage.Setup{
 		Environment: r.cluster.(disktrace.Environment), Recording: r.images.recording, Coverage: r.crash.coverage,
-		Traits: traits, Exits: r.exitRules(), Triggers: nemesis.CrashFault{Action: "kill"}.Triggers(r.cluster),
+		Traits: traits, Exits: r.exitRules(), Triggers: crashfault.Config{Action: "kill"}.Triggers(r.cluster),
 		Clock: r.clock, Timeline: l.timeline, Excluded: crashimage.Excluded(r.images.events),
 		Ops: evidence.Ops, Load: l.loaded, Known: r.info.Known, Dir: r.Run.Dir(),
 		Check: checker.Options{Model: check.Model, Isolation: check.Isolation, Queue: check.Queue,
 			Consistency: consistencyOfImages(check.Consistency, r.Options.Nodes),
 			LossWindows: checker.LossWindows(evidence, r.info.CheckOptions())},
 		Delays:    checker.SyncDelays(evidence),
-		Formation: nemesis.FormationTime(r.cluster) + traits.Restart(r.Options.Nodes),
+		Formation: primitive.FormationTime(r.cluster) + traits.Restart(r.Options.Nodes),
 		Watch:     imageWatch, CPUs: machine.WholeCPUs(), Seed: r.Options.Seed, Only: r.images.Only,
 	}
 	for _, e := range r.images.events {
@@ -244,6 +246,6 @@ func (r *running) imageSetup(l *loop) (crashimage.Setup, error) {
 		return connection, r.clients(connection), nil
 	}
 	// The nodes' last points must be counted before they are stopped. Faults report a failure.
-	_ = nemesis.CollectCrashPoints(context.Background(), r.cluster, r.crash.coverage, crashpoint.Load)
+	_ = crashfault.CollectPoints(context.Background(), r.cluster, r.crash.coverage, crashpoint.Load)
 	return s, err
 }

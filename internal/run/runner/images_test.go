@@ -14,10 +14,12 @@ import (
 	"coup/cluster/disktrace"
 	"coup/internal/run/imageplan"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/crashfault"
 )
 
 func imageSetupFor(t *testing.T, duration time.Duration, value string, others ...nemesis.Fault) Setup {
-	search, _ := nemesis.Find(nemesis.CrashPointSearch)
+	search, _ := catalogue.Find(crashfault.SearchName)
 	if value != "" {
 		var err error
 		search, err = search.Value.With(value)
@@ -29,7 +31,7 @@ func imageSetupFor(t *testing.T, duration time.Duration, value string, others ..
 }
 
 func TestWhichRunsUseCrashImages(t *testing.T) {
-	other, _ := nemesis.Find("kill-all")
+	other, _ := catalogue.Find("kill-all")
 	require.True(t, imageSetupFor(t, time.Minute, "").planImages().Records)
 	require.False(t, imageSetupFor(t, time.Minute, "running").planImages().FirstStart)
 	require.NotNil(t, imageSetupFor(t, 2*time.Minute, "", other).planImages().recording)
@@ -63,7 +65,7 @@ func TestAFullTraceLeavesMoreTimeToLiveCrashes(t *testing.T) {
 }
 
 func TestAFailedSearchChecksTheImagesBeforeItsFirstFault(t *testing.T) {
-	other, _ := nemesis.Find("kill-all")
+	other, _ := catalogue.Find("kill-all")
 	sole, stopping := imageSetupFor(t, time.Hour, ""), imageSetupFor(t, time.Hour, "")
 	stopping.Options.StopAtViolation = true
 	ended, outage := record.Timeline{Final: time.Minute}, []string{"Reads fail."}
@@ -91,7 +93,7 @@ func TestAFailedSearchChecksTheImagesBeforeItsFirstFault(t *testing.T) {
 // Catches a known bug that hides all bugs that images would find.
 func TestImagesAfterAFailureThatMustHideNoOther(t *testing.T) {
 	const firstFault, suspect = 9 * time.Second, 20 * time.Second
-	other, _ := nemesis.Find("kill-all")
+	other, _ := catalogue.Find("kill-all")
 	fresh := checker.Failure{At: time.Minute, Suspects: []checker.Suspect{{At: 50 * time.Second}, {At: suspect}}}
 	known := fresh
 	known.Known = "https://example.org/1"

@@ -15,7 +15,7 @@ import (
 	"coup/cluster"
 	"coup/internal/results/rundir"
 	"coup/internal/version"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems"
 	"coup/systems/findings"
 )
@@ -141,7 +141,7 @@ func (s Setup) recipe() *rundir.Recipe {
 		return nil
 	}
 	r := &rundir.Recipe{Name: s.Options.Recipe}
-	if recipe, err := nemesis.FindRecipe(r.Name); err == nil && recipe.Graceful {
+	if recipe, err := catalogue.FindRecipe(r.Name); err == nil && recipe.Graceful {
 		if electing, ok := s.System.(systems.Electing); ok {
 			r.ElectionTimeout = electing.ElectionTimeout(s.Options.Settings())
 		}

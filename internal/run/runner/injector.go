@@ -15,6 +15,7 @@ import (
 	"coup/internal/random"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/nemesis/discard"
 	"coup/nemesis/strategy"
 	"coup/nemesis/witness"
@@ -198,7 +199,7 @@ func (s *injector) injections() (all []record.Injection) {
 	for _, l := range s.lanes {
 		if l.Busy && l.Active == nil {
 			f := s.faults[l.fault]
-			all = append(all, record.Injection{ID: l.id, Fault: l.fault, Class: f.Class, Custom: f.Custom(),
+			all = append(all, record.Injection{ID: l.id, Fault: l.fault, Class: f.Class, Custom: f.Custom,
 				Effect: f.Declared()})
 		}
 	}
@@ -293,7 +294,7 @@ func targetChoices(p nemesis.Planned) *rand.Rand {
 
 func (s *injector) install(l *lane, fault nemesis.Fault, planned nemesis.Planned) {
 	var installed nemesis.Installed
-	event := nemesis.Event{ID: planned.ID, Fault: planned.Fault, Kind: nemesis.KindOf(fault), Seed: &planned.Seed,
+	event := nemesis.Event{ID: planned.ID, Fault: planned.Fault, Kind: catalogue.KindOf(fault), Seed: &planned.Seed,
 		Phase: nemesis.Install, Follows: planned.Follows, Brief: planned.Brief, Load: planned.Load, Like: planned.Like,
 		Prefer: planned.Prefer, Effect: fault.Declared()}
 	prepare := s.listener.injecting(fault)

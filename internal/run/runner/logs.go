@@ -141,7 +141,7 @@ func (l *loop) injecting(f nemesis.Fault) (prepare func(context.Context)) {
 	case l.logs == nil:
 	case l.logs.remote == nil:
 		l.searchLogs()
-	case excuses.BreaksDisk(effect) || effect.Files == "" || f.UsesCrashPoints(): // which may fail a call
+	case excuses.BreaksDisk(effect) || effect.Files == "" || f.UsesCrashPoints: // which may fail a call
 		return func(ctx context.Context) { l.logs.fetch(ctx, func() time.Duration { return now }, injecting) }
 	}
 	return func(context.Context) {}

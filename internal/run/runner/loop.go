@@ -16,6 +16,7 @@ import (
 	"coup/internal/run/health"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
+	"coup/nemesis/maintenance"
 	"coup/nemesis/strategy"
 	"coup/workload"
 )
@@ -110,7 +111,7 @@ type loop struct {
 	overruns     map[time.Duration]overrun // by the start of the wait
 	interrupted  bool
 	successes    successes
-	maintenance  *nemesis.MaintenanceState // nil in a Simulation
+	maintenance  *maintenance.State // nil in a Simulation
 	writers      writers
 	start        *startWatch    // nil if a failure to start is a finding
 	setupError   *startup.Facts // set if the cluster never worked

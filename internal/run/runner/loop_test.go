@@ -19,6 +19,7 @@ import (
 	"coup/history"
 	"coup/internal/random"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/workload"
 )
 
@@ -1016,7 +1017,7 @@ func TestClientsFollowTheMembership(t *testing.T) {
 // Catches a recipe whose steps overlap, do not wait for the rest period, are skipped when one is rejected at first, or
 // continue after the last step.
 func TestARecipeGoesStepByStep(t *testing.T) {
-	recipe, err := nemesis.FindRecipe("rolling-restart")
+	recipe, err := catalogue.FindRecipe("rolling-restart")
 	require.NoError(t, err)
 	w := newFakeWorld()
 	o := testOptions()

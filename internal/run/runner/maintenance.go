@@ -9,6 +9,8 @@ import (
 	"coup/checker"
 	"coup/history"
 	"coup/nemesis"
+	"coup/nemesis/maintenance"
+	"coup/nemesis/player"
 	"coup/workload"
 )
 
@@ -34,22 +36,22 @@ type workloadControl struct {
 
 var (
 	_ nemesis.WorkloadController = (*laneView)(nil)
-	_ nemesis.LogSearcher        = (*laneView)(nil)
+	_ player.LogSearcher         = (*laneView)(nil)
 	_ nemesis.WorkloadNotifier   = (*laneView)(nil)
-	_ nemesis.MaintenanceTracker = (*laneView)(nil)
+	_ maintenance.Tracker        = (*laneView)(nil)
 )
 
 // maintenanceState returns what is known about the cluster's maintenance, including from the previous run of a Session.
-func (r *running) maintenanceState() *nemesis.MaintenanceState {
+func (r *running) maintenanceState() *maintenance.State {
 	if r.previous != nil {
 		return r.previous.maintenance
 	}
 	tails := &logTails{dir: r.dir, watch: r.logs, offsets: map[string]int64{}}
-	return &nemesis.MaintenanceState{OutageLimit: max(checker.MaxGap, maxGap(r.System)), NewLogLines: tails.newLines}
+	return &maintenance.State{OutageLimit: max(checker.MaxGap, maxGap(r.System)), NewLogLines: tails.newLines}
 }
 
-// MaintenanceState implements nemesis.MaintenanceTracker.
-func (w *workloadControl) MaintenanceState() *nemesis.MaintenanceState {
+// MaintenanceState implements maintenance.Tracker.
+func (w *workloadControl) MaintenanceState() *maintenance.State {
 	if w == nil {
 		return nil
 	}
@@ -102,12 +104,12 @@ func (w *workloadControl) AnnounceLag(ctx context.Context, node string) {
 	}
 }
 
-// Audit implements nemesis.Auditor.
+// Audit implements player.Auditor.
 func (w *workloadControl) Audit(node string) {
 	w.onLoop(func(l *loop) { l.notify(workload.FaultHealed, node) })
 }
 
-// SearchLogs implements nemesis.LogSearcher.
+// SearchLogs implements player.LogSearcher.
 func (w *workloadControl) SearchLogs() { w.onLoop((*loop).searchLogs) }
 
 // Maintain implements nemesis.WorkloadController. The operation does not count as progress of the clients.
@@ -125,7 +127,7 @@ func (w *workloadControl) Maintain(ctx context.Context, f history.F, node string
 			l.record(op.Invocation(l.world.Now()))
 		}
 	}) || !ok {
-		return history.Fail, nemesis.ErrNothingToMaintain
+		return history.Fail, maintenance.ErrNothingToMaintain
 	}
 	client := w.clients.connect()
 	if held, holds := client.(io.Closer); holds {

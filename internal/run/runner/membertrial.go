@@ -10,6 +10,8 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/reconfig"
 	"coup/systems"
 )
 
@@ -28,8 +30,8 @@ const hintFailedRejoin = "If it should rejoin, this is a bug. If a removed node 
 // tryMembership tries the membership requests, and finds out what a removed node does. If they do not work, the run
 // goes on without its faults, and cannot pass. tryMembership reports whether the run has anything left to do.
 func (r *running) tryMembership(l *loop) bool {
-	thorough := r.OnTrialStep != nil && nemesis.CanTryMembership(r.cluster) == nil
-	if r.info.Check.Continued || !thorough && !nemesis.NeedsTrial(r.cluster, r.Faults) {
+	thorough := r.OnTrialStep != nil && reconfig.CanTryMembership(r.cluster) == nil
+	if r.info.Check.Continued || !thorough && !catalogue.NeedsTrial(r.cluster, r.Faults) {
 		return true
 	}
 	begun := l.begin(stepTrial)
@@ -64,10 +66,10 @@ func (r *running) tryMembership(l *loop) bool {
 	return len(faults) > 0 || len(r.Faults) == 0
 }
 
-// runTrial calls nemesis.TryMembership while the loop polls the nodes.
-func (l *loop) runTrial(thorough bool) (steps []nemesis.TrialStep, err error) {
+// runTrial calls reconfig.TryMembership while the loop polls the nodes.
+func (l *loop) runTrial(thorough bool) (steps []reconfig.TrialStep, err error) {
 	defer l.start.pause()()
-	var found []nemesis.TrialStep
+	var found []reconfig.TrialStep
 	over := false
 	stop, cancel := context.WithTimeout(context.Background(), trialBound)
 	defer cancel()
@@ -76,7 +78,7 @@ func (l *loop) runTrial(thorough bool) (steps []nemesis.TrialStep, err error) {
 		defer cancel()
 		defer context.AfterFunc(stop, cancel)()
 		view := newLaneView(world, c, "", l.injector.claims, nemesis.Fault{}, nemesis.Planned{})
-		return nemesis.TryMembership(ctx, c, view, thorough, func(s nemesis.TrialStep) { found = append(found, s) })
+		return reconfig.TryMembership(ctx, c, view, thorough, func(s reconfig.TrialStep) { found = append(found, s) })
 	}, func(i Injected) { steps, err, over = found, i.Err, true })
 	for !over && !l.ended {
 		if l.step(l.world.Now() + pollInterval); l.interrupted {
@@ -92,12 +94,12 @@ func (l *loop) runTrial(thorough bool) (steps []nemesis.TrialStep, err error) {
 
 // playableFaults returns the faults as the schedule gets them, without those that a trial has ruled out.
 func (r *running) playableFaults(o Options) []nemesis.Fault {
-	if nemesis.RemovalStops(r.cluster) {
+	if reconfig.RemovalStops(r.cluster) {
 		r.info.Scope.Note(noteRemovalStops)
 	}
 	faults := slices.DeleteFunc(slices.Clone(r.Faults), func(f nemesis.Fault) bool {
 		broken := r.brokenMembership && changesMembers(f)
-		return o.Schedule == nil && (broken || nemesis.RuledOut(f, r.cluster))
+		return o.Schedule == nil && (broken || reconfig.RuledOut(f, r.cluster))
 	})
 	if len(faults) < len(r.Faults) {
 		r.info.Plan = o.Spec(faults).Requirements()
@@ -110,17 +112,17 @@ func changesMembers(f nemesis.Fault) bool { return f.Class == nemesis.ClassMembe
 // reportRemoval records what follows from the behavior of removed nodes, even if the trial of another cluster found it:
 // a rejoin that failed without an explanation, and the faults that are ruled out.
 func (r *running) reportRemoval() {
-	if failure := nemesis.LearnedRemoval(r.cluster).FailedRejoin; failure != "" {
+	if failure := reconfig.LearnedRemoval(r.cluster).FailedRejoin; failure != "" {
 		r.info.Findings = append(r.info.Findings, record.Reason{Verdict: record.Inconclusive, Checker: NameRun,
 			Doubt: doubt.FailedRejoin, Text: "Without any fault, " + failure + ".", Hint: hintFailedRejoin})
 	}
 	testsMembership := slices.ContainsFunc(r.Faults,
-		func(f nemesis.Fault) bool { return changesMembers(f) && !nemesis.RuledOut(f, r.cluster) })
+		func(f nemesis.Fault) bool { return changesMembers(f) && !reconfig.RuledOut(f, r.cluster) })
 	for _, f := range r.Faults {
-		if !nemesis.RuledOut(f, r.cluster) {
+		if !reconfig.RuledOut(f, r.cluster) {
 			continue
 		}
-		omitted := nemesis.LeftOut{Fault: f, Reason: f.Check(r.cluster), Waiver: "omit `" + f.Name + "` from `--faults`"}
+		omitted := catalogue.LeftOut{Fault: f, Reason: f.Check(r.cluster), Waiver: "omit `" + f.Name + "` from `--faults`"}
 		record.AddSkipped(&r.info.Scope, skippedFault(omitted))
 		if !testsMembership || slices.Contains(r.Options.Named, f.Name) || slices.Contains(r.Options.Required, f.Name) {
 			r.info.Findings = append(r.info.Findings, untestedFault(omitted))

@@ -9,20 +9,21 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/internal/testing/fakecluster"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/reconfig"
 	"coup/systems"
 )
 
 // A triedSystem has been through a trial of its membership requests.
 type triedSystem struct {
 	*systems.Server
-	result nemesis.RemovalResult
+	result reconfig.RemovalResult
 }
 
-func (triedSystem) RemovalUnknown() bool                    { return false }
-func (triedSystem) LearnRemoval(nemesis.RemovalResult)      {}
-func (s triedSystem) LearnedRemoval() nemesis.RemovalResult { return s.result }
-func (triedSystem) Farewell() string                        { return cluster.AnyExit }
+func (triedSystem) RemovalUnknown() bool                     { return false }
+func (triedSystem) LearnRemoval(reconfig.RemovalResult)      {}
+func (s triedSystem) LearnedRemoval() reconfig.RemovalResult { return s.result }
+func (triedSystem) Farewell() string                         { return cluster.AnyExit }
 
 type triedCluster struct {
 	*fakecluster.Cluster
@@ -32,11 +33,11 @@ type triedCluster struct {
 func (c triedCluster) Software() cluster.Software { return c.system }
 
 // afterTrial returns a run of some faults that has reported the result of a trial.
-func afterTrial(result nemesis.RemovalResult, o Options, faults ...string) *running {
+func afterTrial(result reconfig.RemovalResult, o Options, faults ...string) *running {
 	system := triedSystem{&systems.Server{Leads: true, Membership: &systems.Membership{}}, result}
 	r := &running{Setup: Setup{Options: o}, cluster: triedCluster{fakecluster.New(3), system}}
 	for _, name := range faults {
-		f, _ := nemesis.Find(name)
+		f, _ := catalogue.Find(name)
 		r.Faults = append(r.Faults, f)
 	}
 	r.reportRemoval()
@@ -44,7 +45,7 @@ func afterTrial(result nemesis.RemovalResult, o Options, faults ...string) *runn
 }
 
 func TestAFailedRejoinIsADoubtThatCanBeAccepted(t *testing.T) {
-	r := afterTrial(nemesis.RemovalResult{Stops: true, FailedRejoin: "n4 did not rejoin"}, Options{}, "grow")
+	r := afterTrial(reconfig.RemovalResult{Stops: true, FailedRejoin: "n4 did not rejoin"}, Options{}, "grow")
 	require.Len(t, r.info.Findings, 1)
 	require.Equal(t, record.Inconclusive, r.info.Findings[0].Verdict)
 	require.Contains(t, r.info.Findings[0].Text, "n4 did not rejoin")
@@ -52,7 +53,7 @@ func TestAFailedRejoinIsADoubtThatCanBeAccepted(t *testing.T) {
 }
 
 func TestOnlyAFaultOfAGroupMayBeRuledOut(t *testing.T) {
-	stops := nemesis.RemovalResult{Stops: true}
+	stops := reconfig.RemovalResult{Stops: true}
 	r := afterTrial(stops, Options{}, "grow", "readd")
 	require.Empty(t, r.info.Findings)
 	require.Equal(t, "readd", r.info.Scope.Skipped[0].Fault)

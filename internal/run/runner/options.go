@@ -16,6 +16,8 @@ import (
 	"coup/cluster"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/crashfault"
 	"coup/systems"
 	"coup/workload"
 )
@@ -44,7 +46,7 @@ type Options struct {
 	Concurrency int           `json:"concurrency"` // number of clients
 	Keys        int           `json:"keys"`        // keys in use at a time
 	Seed        uint64        `json:"seed"`
-	Faults      []string      `json:"faults"` // in the format of nemesis.Spell; empty for no faults
+	Faults      []string      `json:"faults"` // in the format of catalogue.Spell; empty for no faults
 	// FindsRate lets the warm-up lower Rate to what the cluster sustains.
 	FindsRate bool `json:"finds_rate,omitempty"`
 	// EarlyFaults ends the warm-up before WarmUp has passed, once it is known which nodes serve clients.
@@ -291,7 +293,7 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 			"all faults are of the class %s, and faults of one class never overlap: add faults of another class", faults[0].Class)
 	}
 	if o.Recipe != "" {
-		_, err := nemesis.FindRecipe(o.Recipe)
+		_, err := catalogue.FindRecipe(o.Recipe)
 		if err != nil {
 			return refuse("recipe", "%v", err)
 		}
@@ -314,7 +316,7 @@ func (o Options) Validate(faults []nemesis.Fault) error {
 		kinds[planned.Fault] = true
 	}
 	for _, fault := range faults {
-		if _, only := fault.FirstStart(); only { // it acts before the workload
+		if _, only := crashfault.HitsFirstStart(fault); only { // it acts before the workload
 			kinds[fault.Name] = true
 		}
 	}
@@ -347,7 +349,7 @@ func (o Options) Writable() error {
 
 // Excludes returns an error if the options make it impossible to inject a fault, and nil otherwise.
 func (o Options) Excludes(f nemesis.Fault) error {
-	if f.Scenario() == nemesis.WithIdleKill && o.ReliesOnLeases() {
+	if f.Scenario == nemesis.WithIdleKill && o.ReliesOnLeases() {
 		return fmt.Errorf("%s stops the clients, so it cannot be combined with a workload that relies on leases", f.Name)
 	}
 	if f.DiscardsUnsynced() && !o.LoseUnsynced {

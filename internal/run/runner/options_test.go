@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems"
 )
 
@@ -18,7 +19,7 @@ func TestValidate(t *testing.T) {
 	stop := nemesis.Fault{Name: "stop", Class: nemesis.ClassOther}
 	// This fault leaves a majority running, so it needs enough nodes for one.
 	kill := nemesis.Fault{Name: "kill-leader", Class: nemesis.ClassOther, KeepsQuorum: true, Minimum: 3}
-	firstStart, err := nemesis.Parse("kill@mkdir data=first-start")
+	firstStart, err := catalogue.Parse("kill@mkdir data=first-start")
 	require.NoError(t, err)
 	for _, test := range []struct {
 		name   string
@@ -77,7 +78,7 @@ func TestValidate(t *testing.T) {
 
 // Catches a single server that is required to respond while it is dead, and a cluster that is not required to.
 func TestOnlyAClusterMustServeDuringFaults(t *testing.T) {
-	torn, err := nemesis.Parse("torn-write")
+	torn, err := catalogue.Parse("torn-write")
 	require.NoError(t, err)
 	for nodes, owes := range map[int]bool{1: false, 2: false, 3: true} {
 		o := Defaults()

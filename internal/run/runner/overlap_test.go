@@ -14,6 +14,7 @@ import (
 	"coup/cluster"
 	"coup/history"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // A classedFault is a fault that has a class and claims resources.
@@ -341,7 +342,7 @@ func TestLanesDoNotWaitForEachOther(t *testing.T) {
 // Catches a node that is partitioned while its disk is set to tear the next write, since it would then write nothing.
 func TestNothingIsInstalledBesideATornWrite(t *testing.T) {
 	for list, alone := range map[string]bool{"torn-write": true, "torn-write=log.*": true, "split": true, "grow": false} {
-		faults, err := nemesis.Parse(list)
+		faults, err := catalogue.Parse(list)
 		require.NoError(t, err)
 		require.Equal(t, alone, installsAlone(faults[0]), list)
 	}

@@ -162,7 +162,7 @@ func (l *loop) warmUp() workload.Load {
 // faults is the phase in which faults are injected and healed while the clients keep working.
 //
 // [loop.drive] alternates between the clients and the injector. When the schedule says that a fault is due,
-// [injector.install] calls its Do function. [nemesis.KillLeader] is a typical one, and [nemesis.ConcurrentReconfig]
+// [injector.install] calls its Do function. [primitive.KillLeader] is a typical one, and [reconfig.ConcurrentReconfig]
 // names the one that races membership changes.
 func (l *loop) faults(g workload.Load) {
 	if l.warmth.untrack != nil {

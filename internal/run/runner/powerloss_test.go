@@ -8,10 +8,11 @@ import (
 	"coup/checker/record"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 func TestContainersThatKeepUnsyncedDataGetAWarning(t *testing.T) {
-	kill, _ := nemesis.Find("kill-all")
+	kill, _ := catalogue.Find("kill-all")
 	s := Setup{Options: Options{Environment: "docker"}, Faults: []nemesis.Fault{kill}}
 	require.Contains(t, record.Warnings(new(s.scope())), warningContainersKeepData)
 	s.Options.PowerLossObstacle = "coup is not root"

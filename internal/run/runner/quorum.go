@@ -123,7 +123,7 @@ func (l *loop) sparingFault() nemesis.Fault {
 		names = append(names, leaderFaults...)
 	}
 	for _, name := range names {
-		if f := l.injector.faults[name]; spec.KeepsQuorum(f) && !f.Custom() {
+		if f := l.injector.faults[name]; spec.KeepsQuorum(f) && !f.Custom {
 			return f
 		}
 	}

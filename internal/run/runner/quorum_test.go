@@ -11,6 +11,7 @@ import (
 	"coup/cluster"
 	"coup/internal/testing/fakecluster"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/workload"
 )
 
@@ -50,7 +51,7 @@ func TestAHealedFollowerIsNeededForTheQuorum(t *testing.T) {
 		o.Duration = 14 * time.Second
 		o.Interval = 11 * time.Second
 		o.Window = 3 * time.Second
-		fault, _ := nemesis.Find("isolate-follower")
+		fault, _ := catalogue.Find("isolate-follower")
 		recorded := new(memoryRecorder)
 		newLoop(w, o, subject{nodes: w.nodes}, []nemesis.Fault{fault}, recorded, nil).run()
 		require.Len(t, recorded.faults, 4)
@@ -68,7 +69,7 @@ func TestAFormerLeaderIsNeededForTheQuorum(t *testing.T) {
 		o.Duration = duration
 		o.Interval = 11 * time.Second
 		o.Window = 3 * time.Second
-		fault, _ := nemesis.Find("isolate-leader")
+		fault, _ := catalogue.Find("isolate-leader")
 		recorded := new(memoryRecorder)
 		newLoop(w, o, subject{nodes: w.nodes}, []nemesis.Fault{fault}, recorded, nil).run()
 		require.Len(t, recorded.faults, 4, duration)

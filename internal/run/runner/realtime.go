@@ -82,7 +82,7 @@ func (w *realtime) Observe(done func(Round)) {
 	})
 }
 
-// PauseStatus implements nemesis.StatusPauser.
+// PauseStatus implements primitive.StatusPauser.
 func (w *realtime) PauseStatus(ctx context.Context) (resume func()) {
 	select {
 	case w.polling <- struct{}{}:

@@ -10,6 +10,7 @@ import (
 	"coup/checker/requests"
 	"coup/history"
 	"coup/nemesis"
+	"coup/nemesis/primitive"
 	"coup/workload"
 )
 
@@ -36,9 +37,9 @@ func (r *responsiveness) completed(request workload.Op, done *history.Op) {
 	}
 }
 
-var _ nemesis.ResponseProber = (*laneView)(nil)
+var _ primitive.ResponseProber = (*laneView)(nil)
 
-// ProbeResponse implements nemesis.ResponseProber. Another fault could explain the silence, so it does nothing if
+// ProbeResponse implements primitive.ResponseProber. Another fault could explain the silence, so it does nothing if
 // faults overlap.
 func (w *workloadControl) ProbeResponse(node string, since time.Time, lift func() error) {
 	var limit deadline

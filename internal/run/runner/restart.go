@@ -11,6 +11,7 @@ import (
 	"coup/internal/judge/exits"
 	"coup/internal/random"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/workload"
 )
 
@@ -65,7 +66,7 @@ func (s *injector) blockedRestarts(l *lane) (nodes []string) {
 	}
 	install := l.Active.Install
 	for _, r := range s.restarts {
-		if nemesis.EffectOf(install).Files != faultspec.FilesModified || !slices.Contains(install.Targets, r.node) {
+		if catalogue.EffectOf(install).Files != faultspec.FilesModified || !slices.Contains(install.Targets, r.node) {
 			nodes = append(nodes, r.node)
 		}
 	}

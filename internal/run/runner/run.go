@@ -18,6 +18,8 @@ import (
 	"coup/internal/run/imageplan"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/reconfig"
 	"coup/systems"
 	"coup/workload/sqlspec"
 )
@@ -49,8 +51,8 @@ func (r *running) run(ctx, killCtx context.Context, render Renderer) (Conclusion
 type Setup struct {
 	Options Options // must have passed Validate
 	Faults  []nemesis.Fault
-	Skipped []nemesis.LeftOut // faults that were selected but will not be injected; the verdict lists them
-	System  systems.System    // the system under test; not used with Simulate
+	Skipped []catalogue.LeftOut // faults that were selected but will not be injected; the verdict lists them
+	System  systems.System      // the system under test; not used with Simulate
 	Start   func(context.Context, cluster.Options) (cluster.Cluster, error)
 	// Simulate, if set, is used instead of Start to create the World of a simulated run. dir is the run's directory.
 	Simulate func(dir string) (Simulation, error)
@@ -67,7 +69,7 @@ type Setup struct {
 	// removes it. The conclusion of the run can still differ, if the nodes fail meanwhile.
 	Proven func(Conclusion)
 	// OnTrialStep, if set, makes the run begin with a thorough trial of the membership requests, and gets its steps.
-	OnTrialStep func(nemesis.TrialStep)
+	OnTrialStep func(reconfig.TrialStep)
 	// ReportOnlyFailures omits the reports of a run that passes or tests too little, for a caller that deletes such runs.
 	ReportOnlyFailures bool
 	// Team divides the opening among several clusters. An additional one leaves crash images to the first.

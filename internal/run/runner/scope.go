@@ -6,6 +6,7 @@ import (
 
 	"coup/checker/record"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // NoteUnsyncedKept is in the scope of a run that kills nodes without a power loss.
@@ -14,7 +15,7 @@ const NoteUnsyncedKept = "Killed nodes kept their unsynced writes, so a missing 
 // NoteAdditional is in the scope of an additional cluster.
 const NoteAdditional = "This is an additional cluster of a default run. The first cluster tests the required faults."
 
-func skippedFault(l nemesis.LeftOut) record.SkippedFault {
+func skippedFault(l catalogue.LeftOut) record.SkippedFault {
 	return record.SkippedFault{Fault: l.Fault.Name, Reason: strings.TrimPrefix(l.Reason.Error(), l.Fault.Name+" ")}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"coup/history"
 	"coup/nemesis"
+	"coup/nemesis/reconfig"
 	"coup/workload"
 )
 
@@ -80,9 +81,9 @@ func (c *claims) holdsEverything(lane string) bool {
 	return slices.Contains(c.held[lane], nemesis.Resource{Kind: nemesis.Everything})
 }
 
-var _ nemesis.ExclusiveView = (*laneView)(nil)
+var _ reconfig.ExclusiveView = (*laneView)(nil)
 
-// Exclude implements nemesis.ExclusiveView. While it waits, its claim is queued, which keeps new faults from starting.
+// Exclude implements reconfig.ExclusiveView. While it waits, its claim is queued, which keeps new faults from starting.
 func (c *laneView) Exclude(ctx context.Context) (release func(), err error) {
 	if c.lane == "" || c.claims.holdsEverything(c.lane) {
 		return func() {}, nil

@@ -17,7 +17,7 @@ import (
 	"coup/internal/judge"
 	"coup/internal/judge/exits"
 	"coup/internal/results/rundir"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems"
 )
 
@@ -85,7 +85,7 @@ func (s *Session) Run(ctx, killCtx context.Context, setup Setup, name string, ea
 	}
 	s.last, r.info.Check.Continued = r, s.runs > 1
 	s.servers = r.runWindow(ctx, killCtx, s.nodes).servers()
-	s.stoppedCleanly = s.stoppedCleanly || slices.ContainsFunc(r.loop.exits.faultEvents, nemesis.Event.StoppedCleanly)
+	s.stoppedCleanly = s.stoppedCleanly || slices.ContainsFunc(r.loop.exits.faultEvents, catalogue.StoppedCleanly)
 	r.reportCrashPoints(killCtx)
 	r.collect(killCtx, false)
 	r.finishLogs()

@@ -17,6 +17,7 @@ import (
 	"coup/internal/results/rundir"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
+	"coup/nemesis/reconfig"
 	"coup/systems"
 )
 
@@ -203,7 +204,7 @@ func (r *running) disconnect() {
 // fit reports whether all faults are possible on the cluster.
 func (r *running) fit() bool {
 	for _, fault := range r.Faults {
-		if err := fault.Check(r.cluster); err != nil && !nemesis.RuledOut(fault, r.cluster) {
+		if err := fault.Check(r.cluster); err != nil && !reconfig.RuledOut(fault, r.cluster) {
 			r.problem("%s cannot be used on this cluster: %v.", fault.Name, err)
 			return false
 		}

@@ -7,6 +7,7 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // noteLapses adds to the heal event of a fault the periods in which a supervisor's restart of a node suspended it.
@@ -35,7 +36,7 @@ func lapsesOf(install, heal nemesis.Event, zero time.Time, all []cluster.Lapse) 
 		target := slices.Contains(install.Targets, l.Node)
 		filtered := target && install.ControlPlane != nil || slices.ContainsFunc(install.Links,
 			func(link cluster.Link) bool { return link.From == l.Node || link.To == l.Node })
-		halted := target && nemesis.Recorded(install).Halts
+		halted := target && catalogue.Recorded(install).Halts
 		if l.Network && filtered && lapse.From < heal.End || l.Process && halted && lapse.From < heal.Start {
 			found = append(found, lapse)
 		}

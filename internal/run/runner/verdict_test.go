@@ -12,6 +12,7 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems/inprocess"
 )
 
@@ -54,7 +55,7 @@ func TestTheVerdictReflectsTheRun(t *testing.T) {
 // In this world, clients get responses from a node that the nemesis sees as dead. Catches a run that trusts the
 // nemesis.
 func TestClientsContradictAFalseProof(t *testing.T) {
-	faults, err := nemesis.Parse("kill-leader")
+	faults, err := catalogue.Parse("kill-leader")
 	require.NoError(t, err)
 	trial := Trial{Options: testOptions(), Faults: faults, World: &fakeSimulation{fakeWorld: newFakeWorld()}}
 	report := trial.Judge(t.Context(), trial.Play(t.Context()))

@@ -10,6 +10,7 @@ import (
 	"coup/cluster"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
+	"coup/nemesis/primitive"
 )
 
 // A laneView is the nemesis.View given to the fault in one lane. It remembers the leaders that it last reported before
@@ -114,9 +115,9 @@ func (c *laneView) Elapsed() time.Duration {
 	return 0
 }
 
-// PauseStatus implements nemesis.StatusPauser.
+// PauseStatus implements primitive.StatusPauser.
 func (c *laneView) PauseStatus(ctx context.Context) (resume func()) {
-	if world, can := c.Observer.(nemesis.StatusPauser); can {
+	if world, can := c.Observer.(primitive.StatusPauser); can {
 		return world.PauseStatus(ctx)
 	}
 	return func() {}

@@ -5,7 +5,7 @@ import (
 
 	"coup/checker/record"
 	"coup/internal/results/rundir"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems"
 )
 
@@ -39,7 +39,7 @@ func (s Setup) untestedFaults() (findings []record.Reason) {
 	return findings
 }
 
-func untestedFault(l nemesis.LeftOut) record.Reason {
+func untestedFault(l catalogue.LeftOut) record.Reason {
 	return record.Reason{Verdict: record.Inconclusive, Checker: NameRun, Waiver: l.Waiver,
 		Text: fmt.Sprintf("The required fault %s was not tested. It %s.", l.Fault.Name, skippedFault(l).Reason)}
 }

@@ -6,6 +6,7 @@ import (
 
 	"coup/internal/run/schedule"
 	"coup/nemesis"
+	"coup/nemesis/primitive"
 )
 
 // Warnings returns a sentence for each declaration of the system that is probably a mistake, or that cannot apply to
@@ -20,7 +21,7 @@ func (s Setup) Warnings() (warnings []string) {
 			declared.FileSystem))
 	}
 	for _, f := range s.Faults {
-		commanded := f.Custom() && slices.Contains(f.Groups, "operator")
+		commanded := f.Custom && slices.Contains(f.Groups, "operator")
 		if commanded && f.KeepsQuorum && !(schedule.Spec{Nodes: s.Options.Nodes}).KeepsQuorum(f) {
 			warnings = append(warnings, fmt.Sprintf("An outage during the fault %s is not a failure. With fewer than three "+
 				"nodes, that takes effect.quorum = \"kept\", and no effect that stops a node.", f.Name))
@@ -43,7 +44,7 @@ func (s Setup) upgradeRules() (broken, warnings []string) {
 
 // UpgradeTarget returns the version that one of the faults upgrades to, or "".
 func UpgradeTarget(faults []nemesis.Fault) string {
-	if i := slices.Index(nemesis.Names(faults), nemesis.RollingUpgrade); i >= 0 {
+	if i := slices.Index(nemesis.Names(faults), primitive.RollingUpgrade); i >= 0 {
 		return faults[i].Value.Now
 	}
 	return ""

@@ -10,6 +10,8 @@ import (
 	"coup/internal/judge"
 	"coup/internal/random"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
 	"coup/nemesis/strategy"
 )
 
@@ -48,7 +50,7 @@ type adaptive struct {
 // named.
 func Required(faults []nemesis.Fault, named func(nemesis.Fault) bool) (required []string) {
 	for _, name := range failoverFaults {
-		if slices.ContainsFunc(faults, func(f nemesis.Fault) bool { return f.Name == name && !f.Custom() }) {
+		if slices.ContainsFunc(faults, func(f nemesis.Fault) bool { return f.Name == name && !f.Custom }) {
 			required = []string{name}
 			break
 		}
@@ -69,7 +71,7 @@ func newAdaptive(spec Spec, run Run) *adaptive {
 		rotation: newRotation(random.Stream(spec.Seed, "adaptive schedule"), withBuiltIn(run.Strategies, spec), spec),
 		tour:     newTour(spec, run), duties: newDuties(spec),
 		maintained: map[string]bool{}, failedMaintenance: map[string]int{}}
-	if f := a.faults[nemesis.CombinationFault]; f.Combines() && !f.Generates() {
+	if f := a.faults[player.CombinationFault]; player.Combines(f) && !player.Generates(f) {
 		a.rotation.drop(f.Name)
 	}
 	for fault, base := range extensions {
@@ -187,7 +189,7 @@ func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 	}
 	overdue := ""
 	if duty == nil && a.owesScript(now) && !a.backlog.isUrgent(now) {
-		overdue = nemesis.CombinationFault
+		overdue = player.CombinationFault
 	} else if duty == nil {
 		overdue = a.backlog.next(a.rotation, a.end()-now)
 	}
@@ -216,7 +218,7 @@ func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 	// A built-in strategy means the built-in fault, even if a custom one has taken its name.
 	missing := func(m strategy.Move) bool {
 		f := a.faults[m.Fault]
-		return f.Name == "" || f.Custom() && !a.isOwn(a.turn) && m.Fault != first.Fault
+		return f.Name == "" || f.Custom && !a.isOwn(a.turn) && m.Fault != first.Fault
 	}
 	if i := slices.IndexFunc(moves, missing); i >= 0 {
 		a.unavailable = append(nemesis.Without(a.unavailable, moves[i].Fault), moves[i].Fault)
@@ -303,7 +305,8 @@ func (a *adaptive) Injected(l *Lane, e nemesis.Event, waited time.Duration) {
 // HealAt implements Schedule.
 func (a *adaptive) HealAt(l *Lane, now time.Duration) time.Duration {
 	confirmed := l.Active.Install.End
-	if a.combining(l) && now >= a.end()+scriptOvertime && !a.hold.Tested && a.faults[l.Active.Install.Fault].Combines() {
+	if a.combining(l) && now >= a.end()+scriptOvertime && !a.hold.Tested &&
+		player.Combines(a.faults[l.Active.Install.Fault]) {
 		return now // a requirement that has begun is still decided; a user's script goes on to its end
 	}
 	return a.healAt(min(confirmed+a.hold.AtLeast, max(a.end(), confirmed)), now)
@@ -341,7 +344,7 @@ func (a *adaptive) Healed(l *Lane, install, heal nemesis.Event) {
 func (a *adaptive) settleDuties(install, heal nemesis.Event) {
 	repeatable := a.duty != nil && a.duty.fault == install.Fault && a.duty.tries < maxEssentialTries
 	guessed := a.oneServer && !a.run.Traits.Leader && len(install.Leaders) == 0 &&
-		nemesis.RoleOf(install).Is == nemesis.RoleLeader
+		catalogue.RoleOf(install).Is == nemesis.RoleLeader
 	switch {
 	case judge.Missed(install, a.observations):
 		a.duties.missed(install.Fault, "it hit a node that was not the leader")

@@ -41,8 +41,8 @@ func newBacklog(spec Spec, r *rotation) backlog {
 	b, most := backlog{turns: spec.Turns}, 0
 	operations, faults := map[string]int{}, spec.ByName()
 	for _, f := range spec.Faults {
-		if most = max(most, b.turns[f.Name]); f.Maintenance() != "" {
-			operations[f.Maintenance()] += b.turns[f.Name]
+		if most = max(most, b.turns[f.Name]); f.Maintenance != "" {
+			operations[f.Maintenance] += b.turns[f.Name]
 		}
 	}
 	for _, f := range spec.Faults {
@@ -53,7 +53,7 @@ func newBacklog(spec Spec, r *rotation) backlog {
 	b.faults = nemesis.Shuffled(b.faults, random.Stream(spec.Seed, "backlog"))
 	// An operation that has never run matters more than another scenario for one that has.
 	rank := func(name string) int {
-		if operation := faults[name].Maintenance(); operation != "" && operations[operation] == 0 {
+		if operation := faults[name].Maintenance; operation != "" && operations[operation] == 0 {
 			return -1
 		}
 		return b.turns[name]

@@ -7,10 +7,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 func TestFaultsWithTheFewestTurnsFollowTheRequiredOnes(t *testing.T) {
-	faults, err := nemesis.Parse("kill-leader,pause-isolated-leader,kill-node,torn-write,jump-clock,split,one-way")
+	faults, err := catalogue.Parse("kill-leader,pause-isolated-leader,kill-node,torn-write,jump-clock,split,one-way")
 	require.NoError(t, err)
 	order := func(turns map[string]int) (first []string) {
 		a := newAdaptive(Spec{Seed: 1, Faults: faults, Nodes: 3, Adaptive: true, Duration: time.Minute, Turns: turns,
@@ -29,7 +30,7 @@ func TestFaultsWithTheFewestTurnsFollowTheRequiredOnes(t *testing.T) {
 }
 
 func TestTheWindowsOfASoakReachEveryFault(t *testing.T) {
-	faults, err := nemesis.Parse("kill-leader,pause-isolated-leader,kill-node,torn-write,jump-clock,split,one-way")
+	faults, err := catalogue.Parse("kill-leader,pause-isolated-leader,kill-node,torn-write,jump-clock,split,one-way")
 	require.NoError(t, err)
 	var previous Schedule
 	reached := map[string]bool{}
@@ -46,7 +47,7 @@ func TestTheWindowsOfASoakReachEveryFault(t *testing.T) {
 
 // Catches short runs that all inject the same faults, because their essentials take the whole duration.
 func TestUntriedFaultsFollowSlowEssentialsButDoNotProlongTheRun(t *testing.T) {
-	faults, err := nemesis.Parse("isolate-leader,split")
+	faults, err := catalogue.Parse("isolate-leader,split")
 	require.NoError(t, err)
 	a := newAdaptive(Spec{Seed: 1, Faults: faults, Nodes: 3, Adaptive: true, Duration: time.Minute,
 		EssentialsFrom: time.Minute, Overtime: time.Minute, Turns: map[string]int{"isolate-leader": 2}}, Run{})

@@ -4,19 +4,19 @@ import (
 	"slices"
 	"time"
 
-	"coup/nemesis"
+	"coup/nemesis/player"
 	"coup/nemesis/strategy"
 )
 
 // combinationStrategies returns the strategy that plays random scripts, if the run has that fault. Other runs do not
 // get it, because every strategy takes part in the random choices of the rotation.
 func combinationStrategies(spec Spec) []strategy.Strategy {
-	if !slices.ContainsFunc(spec.Faults, nemesis.Fault.Combines) {
+	if !slices.ContainsFunc(spec.Faults, player.Combines) {
 		return nil
 	}
 	return []strategy.Strategy{{
-		Name: nemesis.CombinationFault, Share: 900, Length: 5 * time.Second, Opening: -1,
-		First: []move{{Fault: nemesis.CombinationFault}},
+		Name: player.CombinationFault, Share: 900, Length: 5 * time.Second, Opening: -1,
+		First: []move{{Fault: player.CombinationFault}},
 		Episode: func(d dice, first move) []move {
 			// The health probe has shown the damage in memory. A restart shows the damage on the disks.
 			all := []move{{Fault: "kill-all", After: strategy.WhenServing}}

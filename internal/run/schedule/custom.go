@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/nemesis/strategy"
 )
 
@@ -25,7 +26,7 @@ func CheckStrategies(strategies []strategy.Strategy, own []nemesis.Fault) error 
 			return fmt.Errorf("the strategy %q has no first move: list one in its field First", s.Name)
 		}
 		for _, m := range s.First {
-			if f, builtIn := nemesis.Find(m.Fault); !(builtIn && f.Name == m.Fault && f.Maintenance() == "") &&
+			if f, builtIn := catalogue.Find(m.Fault); !(builtIn && f.Name == m.Fault && f.Maintenance == "") &&
 				!slices.Contains(nemesis.Names(own), m.Fault) {
 				return fmt.Errorf("the strategy %q starts with the unknown fault %q: see coup faults", s.Name, m.Fault)
 			}
@@ -50,7 +51,7 @@ func withBuiltIn(own []strategy.Strategy, spec Spec) []strategy.Strategy {
 	all := slices.DeleteFunc(builtInFor(spec), replaced)
 	faults := spec.ByName()
 	for i, s := range all {
-		all[i].First = slices.DeleteFunc(slices.Clone(s.First), func(m move) bool { return faults[m.Fault].Custom() })
+		all[i].First = slices.DeleteFunc(slices.Clone(s.First), func(m move) bool { return faults[m.Fault].Custom })
 	}
 	return append(all, own...)
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/primitive"
 	"coup/nemesis/strategy"
 )
 
@@ -35,13 +37,13 @@ func TestASystemsStrategyReplacesABuiltInOne(t *testing.T) {
 }
 
 func TestBuiltInStrategiesIgnoreACustomFaultOfTheSameName(t *testing.T) {
-	spec := Spec{Nodes: 3, Faults: nemesis.CustomAmong([]nemesis.Fault{{Name: "crash-point"}})}
+	spec := Spec{Nodes: 3, Faults: catalogue.CustomAmong([]nemesis.Fault{{Name: "crash-point"}})}
 	turn, first := newRotation(rand.New(rand.NewPCG(1, 1)), withBuiltIn(nil, spec), spec).next(0, time.Minute)
 	require.Equal(t, fallback, turn.Name)
 	require.Equal(t, move{Fault: "crash-point"}, first)
 }
 
 func TestACustomFaultDoesNotStandInForAFailover(t *testing.T) {
-	faults := append(nemesis.CustomAmong([]nemesis.Fault{{Name: "kill-leader"}}), nemesis.IsolateLeader)
+	faults := append(catalogue.CustomAmong([]nemesis.Fault{{Name: "kill-leader"}}), primitive.IsolateLeader)
 	require.Equal(t, []string{"isolate-leader"}, Required(faults, func(nemesis.Fault) bool { return false }))
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"coup/nemesis"
+	"coup/nemesis/reconfig"
 )
 
 // An essential is a kind of fault that every adaptive run tests before all others. The first essential, a leader kill,
@@ -19,13 +20,13 @@ var allEssentials = []essential{
 	{"a partition of the leader", []string{"isolate-leader"}, true},
 	{"a partition of the leader from the control plane", []string{"isolate-pod"}, true},
 	{"a power loss", []string{"kill-all-syncing", "kill-all", "kill-all-stalled"}, false},
-	{"a concurrent reconfiguration", []string{nemesis.ConcurrentReconfig}, false},
+	{"a concurrent reconfiguration", []string{reconfig.ConcurrentReconfig}, false},
 }
 
 // fault returns the fault that is injected for an essential, or "" if the run has none.
 func (e essential) fault(faults map[string]nemesis.Fault) string {
 	for _, name := range e.faults {
-		if f, ok := faults[name]; ok && !f.Custom() {
+		if f, ok := faults[name]; ok && !f.Custom {
 			return name
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"coup/history"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // fixed injects faults at planned times. It deviates from its plan only so that each fault is tested: it extends a
@@ -50,7 +51,7 @@ func (f *fixed) Next(l *Lane, now time.Duration) (*Step, time.Duration) {
 		return nil, at
 	}
 	*entry = f.tour.aim(*entry)
-	return &Step{*entry, f.faults[entry.Fault].As(*entry).AimedAt(entry.Prefer)}, at
+	return &Step{*entry, catalogue.AsRecorded(f.faults[entry.Fault], *entry).AimedAt(entry.Prefer)}, at
 }
 
 // Retry implements Schedule. A fault is retried while enough of its window is left.

@@ -32,7 +32,7 @@ func (w writers) forward() bool { return len(w) > 1 }
 // sends such a write again makes it take effect twice.
 func (a *adaptive) stressForwarding() {
 	t, _ := a.rotation.find(loseResponse)
-	if !a.writers.forward() || t == nil || a.isOwn(t) || a.faults[loseResponse].Custom() {
+	if !a.writers.forward() || t == nil || a.isOwn(t) || a.faults[loseResponse].Custom {
 		return
 	}
 	t.Share *= forwardedWeight

@@ -9,10 +9,11 @@ import (
 	"coup/history"
 	"coup/internal/random"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 func TestResponsesAreLostRepeatedlyIfFollowersForwardWrites(t *testing.T) {
-	fault, _ := nemesis.Find(loseResponse)
+	fault, _ := catalogue.Find(loseResponse)
 	for responder, want := range map[string]int{"n1": 1, "n2": forwardedLosses} {
 		a := newAdaptive(Spec{Nodes: 3, Duration: time.Minute, Faults: []nemesis.Fault{fault}}, Run{})
 		a.completed(&history.Op{F: history.Write, Outcome: history.OK, Asked: "n1", Node: "n1"}, 0)

@@ -7,13 +7,14 @@ import (
 	"coup/history"
 	"coup/internal/random"
 	"coup/nemesis"
+	"coup/nemesis/maintenance"
 	"coup/nemesis/strategy"
 )
 
 // maintenanceStrategies returns the strategies for a run's maintenance operations, if it has any. Together they get
 // about a third of its time.
 func maintenanceStrategies(spec Spec) []strategy.Strategy {
-	operations := nemesis.MaintenanceAmong(spec.Faults)
+	operations := maintenance.Among(spec.Faults)
 	if len(operations) == 0 {
 		return nil
 	}
@@ -32,28 +33,29 @@ func maintenanceStrategies(spec Spec) []strategy.Strategy {
 		catchUpShare *= 3
 	}
 	return []strategy.Strategy{{
-		Name: nemesis.MaintenanceGroup, Share: 50, Length: 4 * time.Second, Opening: min(2*len(operations), 4),
+		Name: maintenance.Group, Share: 50, Length: 4 * time.Second, Opening: min(2*len(operations), 4),
 		// The other scenarios join by their field Strategy.
 		First: slices.Concat(moves(nemesis.WithIdleKill, 3, strategy.Steady), moves(nemesis.UnderLoad, 2, strategy.Burst),
 			moves(nemesis.WithKill, 2, strategy.Burst)),
 		Episode: episode,
 	}, {
-		Name: nemesis.WithCrashPoint.Strategy(), Share: 24, Length: 3 * time.Second, Episode: episode,
+		Name: maintenance.StrategyOf(nemesis.WithCrashPoint), Share: 24, Length: 3 * time.Second, Episode: episode,
 		First: moves(nemesis.WithCrashPoint, 1, strategy.Steady),
 	}, {
-		Name: nemesis.DuringCatchUp.Strategy(), Share: catchUpShare, Length: longEpisode, Opening: -1, Episode: episode,
-		First: slices.Concat(moves(nemesis.DuringRejoin, 2, strategy.Burst), moves(nemesis.DuringCatchUp, 1, strategy.Burst)),
+		Name: maintenance.StrategyOf(nemesis.DuringCatchUp), Share: catchUpShare, Length: longEpisode, Opening: -1,
+		Episode: episode,
+		First:   slices.Concat(moves(nemesis.DuringRejoin, 2, strategy.Burst), moves(nemesis.DuringCatchUp, 1, strategy.Burst)),
 	}}
 }
 
 // TestsMaintenance reports whether a fault performs maintenance, or is the restart that follows it.
-func TestsMaintenance(f nemesis.Fault) bool { return f.Maintenance() != "" || f.Name == "kill-node" }
+func TestsMaintenance(f nemesis.Fault) bool { return f.Maintenance != "" || f.Name == "kill-node" }
 
 // maintenanceEpisode follows maintenance with writes and a restart of the node, because damage to its files may show
 // only then. sole means that the run tests nothing else, and so has time for long episodes from the start.
 func maintenanceEpisode(d dice, first move, faults map[string]nemesis.Fault, sole bool) []move {
 	f, restart := faults[first.Fault], killAgain(d)
-	switch f.Scenario() {
+	switch f.Scenario {
 	case nemesis.UnderLoad:
 		first.Hold = hold{AtLeast: 600*time.Millisecond + d.UpTo(time.Second), Writes: 1}
 	case nemesis.WithPause, nemesis.WithStall:
@@ -82,7 +84,7 @@ func maintenanceEpisode(d dice, first move, faults map[string]nemesis.Fault, sol
 			return []move{first}
 		}
 	}
-	for _, name := range []string{restart[0].Fault, nemesis.WithKill.Of(f.Maintenance())} {
+	for _, name := range []string{restart[0].Fault, nemesis.WithKill.Of(f.Maintenance)} {
 		if _, has := faults[name]; has {
 			restart[0].Fault = name
 			return append([]move{first}, restart...)
@@ -103,8 +105,8 @@ func (a *adaptive) repeatedMaintenance(heal nemesis.Event) (moves []move) {
 		}
 	}
 	for _, f := range a.spec.Faults {
-		operation := f.Maintenance()
-		if failed[operation] && f.Scenario() == nemesis.UnderLoad && a.failedMaintenance[operation] < maxMaintenanceMisses {
+		operation := f.Maintenance
+		if failed[operation] && f.Scenario == nemesis.UnderLoad && a.failedMaintenance[operation] < maxMaintenanceMisses {
 			moves = append(moves, move{Fault: f.Name, After: strategy.WhenServing, Hold: hold{Writes: 1}})
 		}
 	}
@@ -117,7 +119,7 @@ const maxMaintenanceMisses = 3
 // dropFailingMaintenance stops spending time on an operation that has never succeeded, and stops repeating a
 // required one that has no visible effect.
 func (a *adaptive) dropFailingMaintenance(install, heal nemesis.Event) {
-	operation := a.faults[install.Fault].Maintenance()
+	operation := a.faults[install.Fault].Maintenance
 	if a.misses[install.Fault] > 0 && slices.ContainsFunc(slices.Concat(install.Maintenance, heal.Maintenance),
 		func(c nemesis.MaintenanceCall) bool { return c.NoEffect }) {
 		a.required = nemesis.Without(a.required, install.Fault) // the coverage checker reports the gap
@@ -134,7 +136,7 @@ func (a *adaptive) dropFailingMaintenance(install, heal nemesis.Event) {
 		return
 	}
 	for _, f := range a.spec.Faults {
-		if f.Maintenance() == operation {
+		if f.Maintenance == operation {
 			a.rotation.drop(f.Name)
 			a.misses[f.Name]++
 			a.required = nemesis.Without(a.required, f.Name) // the coverage checker reports the gap

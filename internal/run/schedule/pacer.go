@@ -8,6 +8,8 @@ import (
 	"coup/checker/record"
 	"coup/history"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
 	"coup/nemesis/strategy"
 	"coup/workload"
 )
@@ -77,7 +79,7 @@ func (p *pacer) next(now time.Duration) (*Step, time.Duration) {
 	if entry == nil {
 		return nil, at
 	}
-	f := p.faults[entry.Fault].As(*entry).Paced(p.failover).AimedAt(entry.Prefer)
+	f := player.Paced(catalogue.AsRecorded(p.faults[entry.Fault], *entry), p.failover).AimedAt(entry.Prefer)
 	if f.Class == nemesis.ClassDisk && p.plans[f.Name].Optional {
 		f = f.Within(diskPatience + p.run.Traits.Restart(p.spec.Nodes) + p.run.Traits.Failover)
 	}
@@ -114,12 +116,12 @@ func (p *pacer) healAt(earliest, now time.Duration) time.Duration {
 		p.load.follow(p.lane.Active.Load, now+focusFailovers*p.failover)
 		return now + pollInterval
 	}
-	if active := p.lane.Active; p.faults[active.Install.Fault].RecordsActions() {
+	if active := p.lane.Active; player.RecordsActions(p.faults[active.Install.Fault]) {
 		earliest = active.Stepped // its stages decide how long it takes
 	}
 	satisfied := p.progress.writes >= p.hold.Writes && (p.tested || !p.hold.Tested)
 	// A stall that ended with the run would be reported as one that the cluster has waited for.
-	cutShort := !p.hold.Tested && now >= p.end() && now < p.progress.since && !p.faults[p.window.Fault].Stalls()
+	cutShort := !p.hold.Tested && now >= p.end() && now < p.progress.since && !p.faults[p.window.Fault].Stalls
 	switch {
 	case now < earliest || satisfied || cutShort:
 		return earliest
@@ -131,7 +133,7 @@ func (p *pacer) healAt(earliest, now time.Duration) time.Duration {
 
 // combining reports whether the lane's active fault is a combination that has stages left.
 func (p *pacer) combining(l *Lane) bool {
-	return l.Active.Incomplete && p.faults[l.Active.Install.Fault].RecordsActions()
+	return l.Active.Incomplete && player.RecordsActions(p.faults[l.Active.Install.Fault])
 }
 
 // Healing implements Schedule.
@@ -170,7 +172,7 @@ func (p *pacer) completed(op *history.Op, now time.Duration) {
 		}
 	}
 	if writes == 0 && p.progress.writes == 1 && p.hold.AtLeast == 0 && !p.spec.Background &&
-		nemesis.RoleOf(active.Install).Is == nemesis.RoleLeader && !active.Install.Custom() {
+		catalogue.RoleOf(active.Install).Is == nemesis.RoleLeader && !active.Install.Custom() {
 		p.failover = max((p.failover+now-active.Install.End)/2, minFailover)
 	}
 	if p.hold.Tested && !p.tested {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/nemesis/strategy"
 )
 
@@ -25,9 +26,9 @@ func (s Spec) testsPast() bool {
 func (s Spec) episodeFaults() []nemesis.Fault {
 	return slices.DeleteFunc(slices.Clone(s.Faults), func(f nemesis.Fault) bool {
 		switch {
-		case f.Custom() || slices.Contains(s.Required, f.Name):
+		case f.Custom || slices.Contains(s.Required, f.Name):
 			return false
-		case f.Name == nemesis.FloodLeader:
+		case f.Name == catalogue.FloodLeader:
 			return !s.Floods || !s.testsPast()
 		}
 		return f.Name == electNode && !s.testsPast()
@@ -54,7 +55,7 @@ func pastStrategies(spec Spec) (all []strategy.Strategy) {
 	if spec.Floods {
 		all = append(all, strategy.Strategy{
 			Name: "divergent log", Share: 36, Length: 8 * time.Second, MinNodes: 3,
-			First: []move{{Fault: nemesis.FloodLeader}},
+			First: []move{{Fault: catalogue.FloodLeader}},
 		})
 	}
 	return all

@@ -9,6 +9,7 @@ import (
 	"coup/checker/record"
 	"coup/history"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/nemesis/strategy"
 )
 
@@ -22,7 +23,7 @@ func TestOnlyRunsWithTheTimeAndTheClientsHaveAPast(t *testing.T) {
 		}
 		return moves
 	}
-	flood := move{Fault: nemesis.FloodLeader}
+	flood := move{Fault: catalogue.FloodLeader}
 	require.Subset(t, starts(time.Minute, true), []move{flood, {Fault: electNode}})
 	require.NotContains(t, starts(time.Minute, false), flood)
 	require.NotContains(t, starts(30*time.Second, true), flood)
@@ -77,7 +78,7 @@ func TestAnIncompleteInjectionDoesNotTestItsEssential(t *testing.T) {
 		"untested":      {nemesis.Outcome{Untested: "sent no request"}, []bool{false, false, false}},
 		"a failed step": {nemesis.Outcome{Reason: "a step failed"}, []bool{false, false, true}},
 	} {
-		kill, _ := nemesis.Find("kill-all")
+		kill, _ := catalogue.Find("kill-all")
 		a := newAdaptive(Spec{Faults: []nemesis.Fault{kill}, Nodes: 3}, Run{})
 		a.duty = a.duties.open()
 		c.heal.Result = nemesis.ResultHealed

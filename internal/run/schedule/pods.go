@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"coup/nemesis"
+	"coup/nemesis/primitive"
 	"coup/nemesis/strategy"
 )
 
@@ -15,12 +16,12 @@ const minControlPlaneHold = 5 * time.Second
 // podStrategies returns the strategy for the faults of pods, if the run has any. Other runs do not get it, because
 // every strategy takes part in the random choices of the rotation.
 func podStrategies(faults []nemesis.Fault) []strategy.Strategy {
-	ofPods := func(f nemesis.Fault) bool { return f.Strategy == nemesis.PodStrategy && !f.Custom() }
+	ofPods := func(f nemesis.Fault) bool { return f.Strategy == primitive.PodStrategy && !f.Custom }
 	if !slices.ContainsFunc(faults, ofPods) {
 		return nil
 	}
 	return []strategy.Strategy{{
-		Name: nemesis.PodStrategy, Share: 50, Length: 4 * time.Second, Opening: 5,
+		Name: primitive.PodStrategy, Share: 50, Length: 4 * time.Second, Opening: 5,
 		First: []move{{Fault: "isolate-pod"}, {Fault: "kill-operator"}, {Fault: "partition-control-plane"},
 			{Fault: "delete-pod"}, {Fault: "evict-pod"}},
 		Episode: func(d dice, first move) []move {

@@ -4,7 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"coup/nemesis"
+	"coup/nemesis/player"
+	"coup/nemesis/reconfig"
 )
 
 const (
@@ -20,8 +21,8 @@ const (
 // owesScript reports whether the next episode is a random script out of turn. The opening can take a whole run, so
 // these do not wait for its end. Time for the required faults does not count, however slow they are.
 func (a *adaptive) owesScript(now time.Duration) bool {
-	t, _ := a.rotation.find(nemesis.CombinationFault)
-	if t == nil || !a.faults[nemesis.CombinationFault].Generates() || a.run.Team.Light > 0 || !t.fits(a.end()-now) {
+	t, _ := a.rotation.find(player.CombinationFault)
+	if t == nil || !player.Generates(a.faults[player.CombinationFault]) || a.run.Team.Light > 0 || !t.fits(a.end()-now) {
 		return false
 	}
 	if a.optionalFrom == 0 {
@@ -36,11 +37,11 @@ func (a *adaptive) owesScript(now time.Duration) bool {
 // keepRandomEpisodes leaves the rotation of a light cluster only the strategies whose episodes are generated. It
 // changes nothing if there are no random scripts. number is as in Team.Light.
 func (r *rotation) keepRandomEpisodes(number int) {
-	scripts, _ := r.find(nemesis.CombinationFault)
+	scripts, _ := r.find(player.CombinationFault)
 	if scripts == nil {
 		return
 	}
-	roles, _ := r.find(nemesis.ChangeRoles)
+	roles, _ := r.find(reconfig.ChangeRoles)
 	r.turns = slices.DeleteFunc(r.turns, func(t *turn) bool { return t != scripts && t != roles })
 	if roles != nil && number%rolesEvery == 2 {
 		roles.Share = scripts.Share

@@ -8,6 +8,7 @@ import (
 
 	"coup/history"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/workload"
 )
 
@@ -39,7 +40,7 @@ func TestAReplayWaitsForTheProbeAfterARound(t *testing.T) {
 }
 
 func TestMaintenanceThatFailedLastInARoundIsRepeated(t *testing.T) {
-	alone, found := nemesis.Find("compact+load")
+	alone, found := catalogue.Find("compact+load")
 	require.True(t, found)
 	for last, repeats := range map[history.Type]int{history.OK: 0, history.Info: 1} {
 		a := newAdaptive(Spec{Faults: []nemesis.Fault{alone}}, Run{})

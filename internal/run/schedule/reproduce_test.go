@@ -10,6 +10,7 @@ import (
 	"coup/checker/record"
 	"coup/history"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/workload"
 )
 
@@ -17,7 +18,7 @@ import (
 // otherwise. It returns the injected faults with their actual times, and when the workload ended.
 func playReproduction(t *testing.T, recorded, repeated []nemesis.Planned, duration, writeEvery time.Duration,
 	down func(injected int) bool) (played []nemesis.Planned, end time.Duration) {
-	faults, err := nemesis.Parse("kill-node,kill-leader")
+	faults, err := catalogue.Parse("kill-node,kill-leader")
 	require.NoError(t, err)
 	nodes := []string{"n1"}
 	s := New(Spec{Faults: faults, Nodes: 3, Duration: duration, Recorded: recorded, Adaptive: true, Reproduce: true,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"coup/nemesis"
+	"coup/nemesis/player"
 	"coup/nemesis/strategy"
 )
 
@@ -128,7 +129,7 @@ func (r *rotation) shuffle() {
 	for _, t := range r.turns {
 		t.spent, t.opening = r.random.Float64()*shuffleRange, 0
 	}
-	if scripts, _ := r.find(nemesis.CombinationFault); scripts != nil && scripts.spent < shuffleRange/2 {
+	if scripts, _ := r.find(player.CombinationFault); scripts != nil && scripts.spent < shuffleRange/2 {
 		scripts.spent = 0
 	}
 }

@@ -9,11 +9,13 @@ import (
 
 	"coup/internal/random"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/reconfig"
 )
 
 // defaultSpec returns the settings of a default run on a cluster that supports every fault.
 func defaultSpec(t *testing.T, nodes int) Spec {
-	faults, err := nemesis.Parse(nemesis.Default)
+	faults, err := catalogue.Parse(catalogue.Default)
 	require.NoError(t, err)
 	return Spec{Faults: faults, Nodes: nodes}
 }
@@ -91,13 +93,13 @@ func TestALaterWindowBeginsALongEpisodeOnlyInItsFirstHalf(t *testing.T) {
 	for _, f := range spec.Faults {
 		spec.Turns[f.Name] = 1
 	}
-	delete(spec.Turns, nemesis.ConcurrentReconfig)
+	delete(spec.Turns, reconfig.ConcurrentReconfig)
 	for left, want := range map[time.Duration]bool{30 * time.Second: true, 29 * time.Second: false, time.Second: false} {
 		r := newRotation(random.Stream(1, "test"), builtIn, spec)
 		r.shuffle()
 		overdue := newBacklog(spec, r)
-		require.Equal(t, want, overdue.next(r, left) == nemesis.ConcurrentReconfig, left)
-		behind, _ := r.find(nemesis.ConcurrentReconfig)
+		require.Equal(t, want, overdue.next(r, left) == reconfig.ConcurrentReconfig, left)
+		behind, _ := r.find(reconfig.ConcurrentReconfig)
 		behind.spent = -1
 		turn, _ := r.next(spec.Duration-left, left)
 		require.Equal(t, want, turn == behind, left)
@@ -125,7 +127,7 @@ func TestTheEssentialsAreThoseThatTheRunHas(t *testing.T) {
 		"default,-membership,-kubernetes": {"isolate-leader", "kill-all-syncing"},
 		"crash-point":                     nil,
 	} {
-		faults, err := nemesis.Parse(list)
+		faults, err := catalogue.Parse(list)
 		require.NoError(t, err)
 		require.Equal(t, want, Spec{Faults: faults}.Essentials(), list)
 		require.Empty(t, Spec{Faults: faults, Continues: true}.Essentials(), list)
@@ -134,7 +136,7 @@ func TestTheEssentialsAreThoseThatTheRunHas(t *testing.T) {
 
 func TestClockFaultsOpenOnlyRunsWithoutARewindOfTheLeader(t *testing.T) {
 	for list, want := range map[string]string{"default": fallback, "default,-rewind-leader": "clock"} {
-		faults, err := nemesis.Parse(list)
+		faults, err := catalogue.Parse(list)
 		require.NoError(t, err)
 		spec := Spec{Faults: faults, Nodes: 5}
 		turn, _ := newRotation(random.Stream(1, "test"), builtInFor(spec), spec).find("jump-clock")

@@ -43,6 +43,7 @@ import (
 	"coup/cluster"
 	"coup/history"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/nemesis/strategy"
 	"coup/workload"
 )
@@ -140,7 +141,7 @@ type Run struct {
 
 // New returns the schedule of one run.
 func New(spec Spec, run Run) Schedule {
-	recipe, err := nemesis.FindRecipe(spec.Recipe)
+	recipe, err := catalogue.FindRecipe(spec.Recipe)
 	switch {
 	case spec.Adaptive && spec.Reproduce:
 		return newReproduction(spec, run)

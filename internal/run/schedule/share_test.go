@@ -6,18 +6,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/internal/random"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 func rotationOf(t *testing.T, faults string, s Share) *rotation {
 	t.Helper()
-	all, err := nemesis.Parse(faults)
+	all, err := catalogue.Parse(faults)
 	require.NoError(t, err)
 	return newRotation(random.Stream(uint64(s.Worker), "test"), builtIn, Spec{Faults: all, Nodes: 5})
 }
 
 func TestEachEssentialHasOneWorker(t *testing.T) {
-	faults, err := nemesis.Parse(nemesis.Default)
+	faults, err := catalogue.Parse(catalogue.Default)
 	require.NoError(t, err)
 	var duties []string
 	for worker := range 2 {

@@ -17,7 +17,7 @@ const LongRun = 2 * time.Minute
 // shutdownStrategies returns the strategy for power-off, if the run has that fault. Other runs do not get it, because
 // every strategy takes part in the random choices of the rotation.
 func shutdownStrategies(spec Spec) []strategy.Strategy {
-	if !slices.ContainsFunc(spec.Faults, func(f nemesis.Fault) bool { return f.Name == powerOff && !f.Custom() }) {
+	if !slices.ContainsFunc(spec.Faults, func(f nemesis.Fault) bool { return f.Name == powerOff && !f.Custom }) {
 		return nil
 	}
 	return []strategy.Strategy{{
@@ -32,5 +32,5 @@ func shutdownStrategies(spec Spec) []strategy.Strategy {
 // omitsShutdowns reports whether the run is too short for a power-off that it does not require.
 func (s Spec) omitsShutdowns() bool {
 	return s.Duration < LongRun && !slices.Contains(s.Required, powerOff) &&
-		!s.ByName()[powerOff].Custom()
+		!s.ByName()[powerOff].Custom
 }

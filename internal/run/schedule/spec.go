@@ -9,6 +9,7 @@ import (
 	"coup/internal/faultspec"
 	"coup/internal/random"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // A Spec holds the settings from which a run's schedule follows.
@@ -36,7 +37,7 @@ type Spec struct {
 	Adaptive bool
 	Required []string // the faults that an adaptive schedule must test
 	Bursts   bool     // an adaptive schedule may change the rate
-	Floods   bool     // the workload allows nemesis.FloodLeader
+	Floods   bool     // the workload allows catalogue.FloodLeader
 	// EssentialsFrom is the Duration from which an adaptive schedule must also test its essentials. 0 means never.
 	EssentialsFrom time.Duration
 	MayBlock       []string // the faults that stall a disk, and during which the cluster need not make progress
@@ -64,7 +65,7 @@ func (s Spec) Plan() []nemesis.Planned {
 	}
 	var plan []nemesis.Planned
 	timing := nemesis.Timing{Start: s.WarmUp, End: s.Duration, Interval: s.Interval, Window: s.Window}
-	if recipe, err := nemesis.FindRecipe(s.Recipe); err == nil {
+	if recipe, err := catalogue.FindRecipe(s.Recipe); err == nil {
 		plan = recipe.Plan(s.WarmUp)
 	} else if s.Overlap {
 		ofClass := func(class string) nemesis.Rand { return random.Stream(s.Seed, "schedule of "+class) }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/reconfig"
 	"coup/nemesis/strategy"
 )
 
@@ -23,7 +25,7 @@ const fallback = "other"
 
 // extensions maps a fault to the one whose demands it extends. A run that excludes the latter plays neither.
 var extensions = map[string]string{
-	nemesis.IsolateMinority: "split", nemesis.FloodLeader: "split", nemesis.ChangeRoles: nemesis.ConcurrentReconfig,
+	catalogue.IsolateMinority: "split", catalogue.FloodLeader: "split", reconfig.ChangeRoles: reconfig.ConcurrentReconfig,
 }
 
 // auditTime is how long clients get to read from a node that has caught up.
@@ -136,13 +138,13 @@ var builtIn = []strategy.Strategy{
 	{
 		// A short run gets its episode of role changes from concurrent-reconfig, which has already started a spare node.
 		Name: "roles", Share: 240, Length: 15 * time.Second, Opening: -1, MinNodes: 3,
-		First: []move{{Fault: nemesis.ChangeRoles, Load: strategy.Burst}, {Fault: nemesis.ChangeRoles}},
+		First: []move{{Fault: reconfig.ChangeRoles, Load: strategy.Burst}, {Fault: reconfig.ChangeRoles}},
 		Episode: func(d dice, first move) []move {
 			first.Hold.AtLeast = min(d.Elapsed/4, 20*time.Second)
 			return []move{first}
 		},
 	},
-	{Name: "bare majority", Share: 14, Length: 3 * time.Second, First: []move{{Fault: nemesis.IsolateMinority}}},
+	{Name: "bare majority", Share: 14, Length: 3 * time.Second, First: []move{{Fault: catalogue.IsolateMinority}}},
 	{
 		// A system whose leader's disk hangs may wait for that disk, so this hold does not wait for clients.
 		Name: "slow disk", Share: 1, Length: 2 * time.Second, Opening: -1, First: []move{{Fault: "slow-fsync"}},

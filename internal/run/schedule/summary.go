@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"coup/internal/format"
-	"coup/nemesis"
+	"coup/nemesis/crashfault"
 )
 
 // Summary implements Schedule. It says what the run covered, and whether a longer one is likely to cover more.
@@ -34,7 +34,7 @@ func (a *adaptive) Summary() (s Summary) {
 		text += fmt.Sprintf("A longer run will cover more: this one did not reach %s.", format.Of(unreached, "type"))
 	case seldom > 0:
 		text += fmt.Sprintf("A longer run may find more: %s got fewer than %d tries.", format.Of(seldom, "type"), enoughTries)
-	case slices.ContainsFunc(a.spec.Faults, nemesis.Fault.UsesCrashPoints):
+	case slices.ContainsFunc(a.spec.Faults, crashfault.Uses):
 		text += fmt.Sprintf("Each got at least %d tries, but a longer run may hit more crash points.", enoughTries)
 	default:
 		text += fmt.Sprintf("Each got at least %d tries, so a longer run is likely to find only rare bugs.", enoughTries)

@@ -8,7 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
+	"coup/nemesis/reconfig"
 )
 
 // claims holds the owner of each move.
@@ -41,12 +43,12 @@ func wholeOpening(r *rotation, claim func(string) bool) (faults []string) {
 
 // Catches a move that no cluster plays or that several do, and an order that changes although no other cluster came.
 func TestATeamPlaysEachMoveOfTheOpeningOnce(t *testing.T) {
-	alone := wholeOpening(rotationOf(t, nemesis.Default, Share{}), nil)
-	require.Equal(t, alone, wholeOpening(rotationOf(t, nemesis.Default, Share{}), claims{}.of(1)))
+	alone := wholeOpening(rotationOf(t, catalogue.Default, Share{}), nil)
+	require.Equal(t, alone, wholeOpening(rotationOf(t, catalogue.Default, Share{}), claims{}.of(1)))
 
 	var team []*rotation
 	for seed := range 3 {
-		team = append(team, rotationOf(t, nemesis.Default, Share{Worker: seed}))
+		team = append(team, rotationOf(t, catalogue.Default, Share{Worker: seed}))
 	}
 	var together []string
 	owners := claims{}
@@ -60,7 +62,7 @@ func TestATeamPlaysEachMoveOfTheOpeningOnce(t *testing.T) {
 }
 
 func TestWithdrawnClaimsReturnToTheOpening(t *testing.T) {
-	first, second := rotationOf(t, nemesis.Default, Share{}), rotationOf(t, nemesis.Default, Share{Worker: 1})
+	first, second := rotationOf(t, catalogue.Default, Share{}), rotationOf(t, catalogue.Default, Share{Worker: 1})
 	owners := claims{}
 	lost := []string{open(second, owners.of(2)), open(second, owners.of(2)), open(second, owners.of(2))}
 	require.NotContains(t, wholeOpening(first, owners.of(1)), lost[0])
@@ -69,7 +71,7 @@ func TestWithdrawnClaimsReturnToTheOpening(t *testing.T) {
 }
 
 func TestAnAdditionalClusterLeavesTheEssentialsToTheFirst(t *testing.T) {
-	faults, err := nemesis.Parse(nemesis.Default)
+	faults, err := catalogue.Parse(catalogue.Default)
 	require.NoError(t, err)
 	spec, dismissed := Spec{Faults: faults, Nodes: 5, Duration: time.Minute}, false
 	a := newAdaptive(spec, Run{Team: Team{Additional: true, Dismissed: func() bool { return dismissed }}})
@@ -86,7 +88,7 @@ func TestAnAdditionalClusterLeavesTheEssentialsToTheFirst(t *testing.T) {
 }
 
 func TestASmallAdditionalClusterLeavesTheCandidatesToTheFirst(t *testing.T) {
-	faults, err := nemesis.Parse(nemesis.Default)
+	faults, err := catalogue.Parse(catalogue.Default)
 	require.NoError(t, err)
 	opening := func(nodes int, additional bool) []string {
 		spec := Spec{Faults: faults, Nodes: nodes, Duration: time.Minute}
@@ -101,7 +103,7 @@ func TestASmallAdditionalClusterLeavesTheCandidatesToTheFirst(t *testing.T) {
 
 // Catches scripts that claim a share of the time that slow essentials took.
 func TestScriptsLeaveMostOfTheTimeToTheOpening(t *testing.T) {
-	faults, err := nemesis.Parse(nemesis.Default)
+	faults, err := catalogue.Parse(catalogue.Default)
 	require.NoError(t, err)
 	spec := Spec{Faults: faults, Nodes: 5, Duration: time.Minute, Adaptive: true}
 	a := newAdaptive(spec, Run{})
@@ -109,7 +111,7 @@ func TestScriptsLeaveMostOfTheTimeToTheOpening(t *testing.T) {
 	a.duties = nil
 	var scripts []int
 	for second := 40; second < 60; second += 2 {
-		if a.nextEpisode(time.Duration(second) * time.Second)[0].Fault == nemesis.CombinationFault {
+		if a.nextEpisode(time.Duration(second) * time.Second)[0].Fault == player.CombinationFault {
 			scripts = append(scripts, second)
 			a.scriptTime += 5 * time.Second
 		}
@@ -118,9 +120,9 @@ func TestScriptsLeaveMostOfTheTimeToTheOpening(t *testing.T) {
 }
 
 func TestALightClusterPlaysOnlyRandomEpisodes(t *testing.T) {
-	faults, err := nemesis.Parse(nemesis.Default)
+	faults, err := catalogue.Parse(catalogue.Default)
 	require.NoError(t, err)
-	for light, first := range map[int]string{1: nemesis.CombinationFault, 2: nemesis.ChangeRoles} {
+	for light, first := range map[int]string{1: player.CombinationFault, 2: reconfig.ChangeRoles} {
 		claim := func(move string) bool {
 			t.Errorf("it claims %q", move)
 			return true
@@ -133,34 +135,34 @@ func TestALightClusterPlaysOnlyRandomEpisodes(t *testing.T) {
 		}
 		require.Equal(t, first, played[0])
 		slices.Sort(played)
-		require.Equal(t, []string{nemesis.ChangeRoles, nemesis.CombinationFault}, slices.Compact(played))
+		require.Equal(t, []string{reconfig.ChangeRoles, player.CombinationFault}, slices.Compact(played))
 	}
 }
 
 func TestARequiredReconfigurationIsNotRepeatedAtTheEnd(t *testing.T) {
-	faults, err := nemesis.Parse(nemesis.Default)
+	faults, err := catalogue.Parse(catalogue.Default)
 	require.NoError(t, err)
 	a := newAdaptive(Spec{Faults: faults, Nodes: 5, Duration: time.Minute, Adaptive: true,
-		Required: []string{"split", nemesis.ConcurrentReconfig}}, Run{})
+		Required: []string{"split", reconfig.ConcurrentReconfig}}, Run{})
 	require.Equal(t, shortestPartition, a.nextEpisode(time.Second)[0].Hold.AtLeast)
-	require.Equal(t, nemesis.ConcurrentReconfig, a.nextEpisode(5 * time.Second)[0].Fault)
+	require.Equal(t, reconfig.ConcurrentReconfig, a.nextEpisode(5 * time.Second)[0].Fault)
 	a.required = nil
 	a.duties = nil
-	require.NotEqual(t, nemesis.ConcurrentReconfig, a.nextEpisode(58 * time.Second)[0].Fault)
+	require.NotEqual(t, reconfig.ConcurrentReconfig, a.nextEpisode(58 * time.Second)[0].Fault)
 }
 
 // Catches a reconfiguration that keeps a single cluster from the opening, and an opening that crowds it out.
 func TestTheReconfigurationYieldsToTheOpeningForAThirdOfTheRun(t *testing.T) {
-	faults, err := nemesis.Parse(nemesis.Default)
+	faults, err := catalogue.Parse(catalogue.Default)
 	require.NoError(t, err)
 	beginsAt := func(duration time.Duration) time.Duration {
 		a := newAdaptive(Spec{Faults: faults, Nodes: 5, Duration: duration, Adaptive: true}, Run{})
 		for now := time.Second; now < duration; now += 2 * time.Second {
 			fault := a.nextEpisode(now)[0].Fault
-			if fault == nemesis.ConcurrentReconfig {
+			if fault == reconfig.ConcurrentReconfig {
 				return now
 			}
-			if fault == nemesis.CombinationFault {
+			if fault == player.CombinationFault {
 				a.scriptTime += 2 * time.Second
 			}
 			a.duties.tested(fault, true)
@@ -174,13 +176,13 @@ func TestTheReconfigurationYieldsToTheOpeningForAThirdOfTheRun(t *testing.T) {
 }
 
 func TestALateEssentialEarnsScriptsNoTime(t *testing.T) {
-	faults, err := nemesis.Parse(nemesis.Default)
+	faults, err := catalogue.Parse(catalogue.Default)
 	require.NoError(t, err)
 	spec := Spec{Faults: faults, Nodes: 5, Duration: time.Minute, Adaptive: true}
 	a := newAdaptive(spec, Run{})
 	a.duties = a.duties[len(a.duties)-1:]
-	require.NotEqual(t, nemesis.ConcurrentReconfig, a.nextEpisode(18 * time.Second)[0].Fault)
-	require.Equal(t, nemesis.ConcurrentReconfig, a.nextEpisode(20 * time.Second)[0].Fault)
+	require.NotEqual(t, reconfig.ConcurrentReconfig, a.nextEpisode(18 * time.Second)[0].Fault)
+	require.Equal(t, reconfig.ConcurrentReconfig, a.nextEpisode(20 * time.Second)[0].Fault)
 	a.duties = nil
-	require.NotEqual(t, nemesis.CombinationFault, a.nextEpisode(45 * time.Second)[0].Fault)
+	require.NotEqual(t, player.CombinationFault, a.nextEpisode(45 * time.Second)[0].Fault)
 }

@@ -38,9 +38,9 @@ func newTour(spec Spec, run Run) tour {
 	faults, plans, failover := spec.ByName(), spec.Requirements(), false
 	for _, name := range slices.Concat(failoverFaults, nemesis.Names(spec.Faults)) {
 		f := faults[name]
-		required := func(p record.Plan) bool { return p.Fault == name && p.Count > 0 && (p.KeepsQuorum || f.Custom()) }
-		if canTour(f) && (f.Custom() || !failover) && slices.ContainsFunc(plans, required) {
-			t.unvisited[name], failover = run.Nodes, failover || !f.Custom()
+		required := func(p record.Plan) bool { return p.Fault == name && p.Count > 0 && (p.KeepsQuorum || f.Custom) }
+		if canTour(f) && (f.Custom || !failover) && slices.ContainsFunc(plans, required) {
+			t.unvisited[name], failover = run.Nodes, failover || !f.Custom
 		}
 	}
 	return t
@@ -48,7 +48,7 @@ func newTour(spec Spec, run Run) tour {
 
 // canTour reports whether a fault is meant for the leader, by its definition or by its value, as in reboot=leader.
 func canTour(f nemesis.Fault) bool {
-	return f.Role.Is == nemesis.RoleLeader || !f.Custom() && f.Role.Did != "" && f.Value.Now == nemesis.RoleLeader
+	return f.Role.Is == nemesis.RoleLeader || !f.Custom && f.Role.Did != "" && f.Value.Now == nemesis.RoleLeader
 }
 
 // TourTime returns the overtime that a fixed schedule needs to take its leader faults to every node, and to prove an
@@ -58,7 +58,7 @@ func TourTime(spec Spec, traits cluster.Traits) time.Duration {
 	for _, f := range spec.Faults {
 		switch {
 		case traits.Leader || !canTour(f):
-		case f.Custom():
+		case f.Custom:
 			custom++
 		default:
 			builtIn = 1

@@ -8,6 +8,7 @@ import (
 
 	"coup/checker/record"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 const (
@@ -28,7 +29,7 @@ func (s system) Faults() []nemesis.Fault {
 	if s.lie != ownKillNode {
 		return nil
 	}
-	f, _ := nemesis.Find(cuts)
+	f, _ := catalogue.Find(cuts)
 	f.Name = "kill-node"
 	return []nemesis.Fault{f}
 }

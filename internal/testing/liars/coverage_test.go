@@ -16,6 +16,7 @@ import (
 	"coup/internal/run/plan"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // The store serves nothing without n1. Repeating the kill until it hits another node must not make up for that.
@@ -28,7 +29,7 @@ func TestARetryDoesNotHideMissingFailover(t *testing.T) {
 			o.Environment, o.System, o.Nodes, o.Seed = "sim", system{}.Name(), 3, seed+1
 			o.Duration, o.Overtime, o.Rate = 25*time.Second, overtime, 50
 			m := newMemory(o.Workload, "no-failover")
-			kill, _ := nemesis.Find("kill-leader")
+			kill, _ := catalogue.Find("kill-leader")
 			trial := runner.Trial{Options: o, Faults: []nemesis.Fault{kill}, World: m}
 			evidence := trial.Play(t.Context())
 			require.Empty(t, evidence.Problems)
@@ -56,7 +57,7 @@ func TestAFaultWithATimedOutStepIsNotProven(t *testing.T) {
 		o.Duration, o.Overtime, o.Rate = 20*time.Second, 20*time.Second, 50
 		m := newMemory(o.Workload, "")
 		m.beforeCut = beforeCut
-		flapping, _ := nemesis.Find("flapping")
+		flapping, _ := catalogue.Find("flapping")
 		trial := runner.Trial{Options: o, Faults: []nemesis.Fault{flapping}, World: m}
 		return trial.Judge(t.Context(), trial.Play(t.Context()))
 	}
@@ -77,7 +78,7 @@ func TestAFaultWithATimedOutStepIsNotProven(t *testing.T) {
 
 // Without roles, only a fault at every node is sure to hit the leader. A single kill is planned, and usually misses n1.
 func TestALeaderFaultVisitsEveryNodeIfRolesAreUnknown(t *testing.T) {
-	kill, _ := nemesis.Find("kill-leader")
+	kill, _ := catalogue.Find("kill-leader")
 	play := func(seed uint64, change func(*runner.Options)) checker.Report {
 		o := runner.Defaults()
 		o.Environment, o.System, o.Nodes, o.Seed = "sim", system{}.Name(), 3, seed
@@ -115,7 +116,7 @@ func TestThePlannedOvertimeFinishesATour(t *testing.T) {
 			o.Environment, o.System, o.Nodes, o.Seed = "sim", system{}.Name(), 3, seed
 			o.Duration, o.Rate, o.Overlap = 10*time.Second, 20, strings.Contains(faults, ",")
 			m := newMemory(o.Workload, "no-failover")
-			chosen, err := nemesis.Choose(faults)
+			chosen, err := catalogue.Choose(faults)
 			require.NoError(t, err)
 			p, err := plan.Make(plan.Request{Options: o, System: system{lie: "no-failover"}, Cluster: m.Cluster(),
 				Selection: chosen, Chosen: plan.Chosen{Duration: true, Rate: true}})
@@ -134,7 +135,7 @@ func TestACustomLeaderFaultVisitsEveryNodeIfRolesAreUnknown(t *testing.T) {
 	crash, err := nemesis.Own{Name: "crash", On: nemesis.RoleLeader, KeepsQuorum: true, Begin: command("kill"),
 		End: command("restart"), Proof: command("state")}.Fault()
 	require.NoError(t, err)
-	kill, _ := nemesis.Find("kill-leader")
+	kill, _ := catalogue.Find("kill-leader")
 	for seed := range uint64(4) {
 		o := runner.Defaults()
 		o.Environment, o.System, o.Nodes, o.Seed = "sim", system{}.Name(), 3, seed

@@ -17,7 +17,7 @@ import (
 	"coup/internal/docgen"
 	"coup/internal/judge/rules"
 	"coup/internal/run/runner"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/systems"
 	"coup/systems/raftnode"
 	"coup/workload"
@@ -88,7 +88,7 @@ func inMemory(t *testing.T, c cell, seed uint64) checker.Report {
 	o.Environment, o.System, o.Workload, o.Nodes, o.Seed = "sim", system{}.Name(), c.workload, 3, seed
 	o.Duration, o.Rate, o.Mix = c.lasts(), 100, runner.FullMix
 	o.Consistency = system{lie: c.lie}.ConsistencyGuarantee()
-	chosen, err := nemesis.Choose(c.faults)
+	chosen, err := catalogue.Choose(c.faults)
 	require.NoError(t, err)
 	m := newMemory(c.workload, c.lie)
 	faults, _, err := chosen.On(m.Cluster())

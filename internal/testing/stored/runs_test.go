@@ -14,7 +14,7 @@ import (
 	"coup/cluster/crashpoint"
 	"coup/internal/campaign/replay"
 	"coup/internal/results/failurerecord"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	_ "coup/systems/raftnode/faults" // registers the faults that the runs name
 )
 
@@ -119,7 +119,7 @@ func TestRunsOnRealNodesCanBeReplayed(t *testing.T) {
 			for _, planned := range recording.Options.Schedule {
 				names = append(names, recording.Spell(planned.Fault))
 			}
-			faults, err := nemesis.Parse(strings.Join(names, ","))
+			faults, err := catalogue.Parse(strings.Join(names, ","))
 			require.NoError(t, err)
 			require.NoError(t, recording.Options.Validate(faults))
 		})

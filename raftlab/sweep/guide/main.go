@@ -19,7 +19,7 @@ import (
 	"coup/internal/docgen"
 	"coup/internal/format"
 	"coup/internal/process"
-	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftlab/sim"
 	"coup/raftlab/sweep"
 )
@@ -51,7 +51,7 @@ func main() {
 }
 
 func options() sweep.Options {
-	return sweep.Options{MinNodes: 3, MaxNodes: 7, Faults: nemesis.All(), Troubles: sim.Troubles(),
+	return sweep.Options{MinNodes: 3, MaxNodes: 7, Faults: catalogue.All(), Troubles: sim.Troubles(),
 		Ops: sweep.DefaultOps, Workers: 1, KeepGoing: true}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"coup/internal/faultspec"
 	"coup/nemesis"
+	"coup/nemesis/reconfig"
 )
 
 // minAbsenceVoters is the minimum number of voters. A majority must remain without the partitioned voter and without
@@ -25,7 +26,7 @@ func absence(strange bool, f nemesis.Fault) nemesis.Fault {
 	if strange {
 		f.Uses = append([]nemesis.Ability{nemesis.RoomFor(func(now int) int { return now + now/2 })}, f.Uses...)
 	}
-	f.Takes, f.Proof = nemesis.ClaimEverything, nemesis.ProbesProof+"; "+nemesis.MembersProof
+	f.Takes, f.Proof = nemesis.ClaimEverything, nemesis.ProbesProof+"; "+reconfig.MembersProof
 	f.Do = func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		c := s.Cluster
 		a, leader, err := newVotersFault(ctx, c, s.Leader)

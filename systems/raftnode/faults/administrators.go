@@ -12,6 +12,7 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/primitive"
 	"coup/raftnode/raft"
 	"coup/raftnode/raft/confchange"
 )
@@ -106,9 +107,9 @@ func (r *reconfigurer) begin(ctx context.Context, leader string) error {
 
 // A leaderFault describes what happens to the leader in one turn.
 type leaderFault struct {
-	deed   *nemesis.Action // nil for no fault
-	at     string          // the event at which the leader is held during the fault
-	depose bool            // partition the leader before it receives its command
+	deed   *primitive.Action // nil for no fault
+	at     string            // the event at which the leader is held during the fault
+	depose bool              // partition the leader before it receives its command
 }
 
 // nextFault returns the next fault of a shuffled round. Each round starts with a kill, so that even short runs have
@@ -118,8 +119,9 @@ func (r *reconfigurer) nextFault() leaderFault {
 		at := []string{jointEntered, jointAcknowledged, jointLeft}
 		r.rng.Shuffle(len(at), func(i, j int) { at[i], at[j] = at[j], at[i] })
 		r.planned = []leaderFault{
-			{deed: &nemesis.Killing, at: at[0]}, {deed: &nemesis.Isolating, at: at[1]}, {deed: &nemesis.Killing, at: at[2]},
-			{deed: &nemesis.Isolating, at: at[0]}, {deed: &nemesis.Freezing, at: at[r.rng.IntN(3)]}, {depose: true}, {},
+			{deed: &primitive.Killing, at: at[0]}, {deed: &primitive.Isolating, at: at[1]},
+			{deed: &primitive.Killing, at: at[2]},
+			{deed: &primitive.Isolating, at: at[0]}, {deed: &primitive.Freezing, at: at[r.rng.IntN(3)]}, {depose: true}, {},
 		}
 		rest := r.planned[1:]
 		r.rng.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
@@ -333,7 +335,7 @@ func (r *reconfigurer) inject(ctx context.Context, f leaderFault, h *held) {
 		r.tally.Late++
 	}
 	living := others
-	if f.deed == &nemesis.Isolating {
+	if f.deed == &primitive.Isolating {
 		living = append(living, h.node)
 	}
 	// Clear the failpoints, or the next leader would be held at the same event.
@@ -345,9 +347,9 @@ func (r *reconfigurer) inject(ctx context.Context, f leaderFault, h *held) {
 
 // count records a leader failure during a joint change.
 func (r *reconfigurer) count(f leaderFault, witnessed bool) {
-	*map[*nemesis.Action]*int{
-		&nemesis.Killing: &r.tally.Killed, &nemesis.Isolating: &r.tally.Cut,
-		&nemesis.Freezing: &r.tally.Paused,
+	*map[*primitive.Action]*int{
+		&primitive.Killing: &r.tally.Killed, &primitive.Isolating: &r.tally.Cut,
+		&primitive.Freezing: &r.tally.Paused,
 	}[f.deed]++
 	*map[string]*int{
 		jointEntered: &r.tally.AtEntered, jointAcknowledged: &r.tally.AtAcknowledged,

@@ -12,6 +12,7 @@ import (
 	"coup/cluster"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftnode/actionlog"
 	"coup/raftnode/raft"
 )
@@ -28,7 +29,7 @@ func TestLogsDivergeInNamespaces(t *testing.T) {
 		nodes, names := reach(t, c)
 		stop := load(t, nodes, slices.Concat(names, names, names))
 		defer stop()
-		fault, err := nemesis.Parse("leader-churn")
+		fault, err := catalogue.Parse("leader-churn")
 		require.NoError(t, err)
 		installed, out := fault[0].Install(t.Context(), c, asked{client: nodes, nodes: names}, rand.New(rand.NewPCG(7, 7)))
 		require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)

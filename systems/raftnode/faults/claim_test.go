@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // refusing is a View in which every claim fails.
@@ -23,7 +24,7 @@ func (r *refusing) Serving() []string { return []string{"n1", "n2", "n3"} }
 
 // Catches a fault that acts before its claim succeeded.
 func TestClaimedResourcesAreLeftAlone(t *testing.T) {
-	all, err := nemesis.Parse("all,aimed,-reboot,-concurrent-reconfig")
+	all, err := catalogue.Parse("all,aimed,-reboot,-concurrent-reconfig")
 	require.NoError(t, err)
 	for _, f := range all {
 		if f.Class == nemesis.ClassOperator {

@@ -10,6 +10,7 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftnode/api"
 )
 
@@ -57,8 +58,8 @@ func statuses(t *testing.T, c cluster.Cluster) map[string]api.Status {
 }
 
 func tryOrders(t *testing.T, c cluster.Cluster) {
-	for _, fault := range nemesis.Where(func(f nemesis.Fault) bool { return f.RealNodes && !f.OnRequest }) {
-		if !slices.Contains(nemesis.GroupsOf(fault), "operator") {
+	for _, fault := range catalogue.Where(func(f nemesis.Fault) bool { return f.RealNodes && !f.OnRequest }) {
+		if !slices.Contains(catalogue.GroupsOf(fault), "operator") {
 			continue
 		}
 		t.Run(fault.Name, func(t *testing.T) {
@@ -102,7 +103,7 @@ func tryOrders(t *testing.T, c cluster.Cluster) {
 
 func tryAim(t *testing.T, c cluster.Cluster, list string) {
 	before, leader := reported(t, c)
-	faults, err := nemesis.Parse(list)
+	faults, err := catalogue.Parse(list)
 	require.NoError(t, err)
 	installed, out := faults[0].Install(t.Context(), c, leads(leader), rand.New(rand.NewPCG(7, 7)))
 	require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)

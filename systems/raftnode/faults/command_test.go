@@ -11,12 +11,13 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftnode/api"
 	"coup/raftnode/client"
 )
 
 func commands() []nemesis.Fault {
-	return nemesis.Where(func(f nemesis.Fault) bool {
+	return catalogue.Where(func(f nemesis.Fault) bool {
 		return slices.Contains(f.Groups, "operator")
 	})
 }

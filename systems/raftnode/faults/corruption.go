@@ -12,6 +12,7 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/primitive"
 	"coup/raftnode/api"
 	"coup/raftnode/raft"
 	"coup/raftnode/raft/confchange"
@@ -52,7 +53,7 @@ func atRest(ctx context.Context, scene *nemesis.Scene, how nemesis.Spoil) (nemes
 		if emptied {
 			return nil
 		}
-		_, _, err := nemesis.KillNodes(ctx, r.Cluster, r.Remove)
+		_, _, err := primitive.KillNodes(ctx, r.Cluster, r.Remove)
 		if err == nil {
 			_, err = r.removeMember(ctx)
 		}
@@ -106,7 +107,7 @@ func (r *fileFault) removeMember(ctx context.Context) (raft.Configuration, error
 // corruptFile corrupts one of the node's files, restarts the node, and records its reaction.
 func (s *fileFault) corruptFile(ctx context.Context, how nemesis.Spoil, rng nemesis.Rand,
 	outcome *nemesis.Outcome) (err error) {
-	if _, outcome.Processes, err = nemesis.KillNodes(ctx, s.Cluster, s.Remove); err != nil {
+	if _, outcome.Processes, err = primitive.KillNodes(ctx, s.Cluster, s.Remove); err != nil {
 		return err
 	}
 	files, err := s.disks.Files(ctx, s.node)
@@ -183,7 +184,7 @@ func damage(how nemesis.Spoil, files map[string][]byte,
 			return nil, nil, found, err
 		}
 		drawn := &nemesis.Damage{
-			File: name, What: what, Before: nemesis.DigestOf(files[name]), After: nemesis.DigestOf(changed),
+			File: name, What: what, Before: primitive.DigestOf(files[name]), After: primitive.DigestOf(changed),
 		}
 		var corrupt *store.CorruptionError
 		switch {
@@ -295,7 +296,7 @@ const minOutdatedEntries = 10
 
 // outdate copies the node's files, lets it make progress, removes it, and restarts it on the copy.
 func (o *fileFault) outdate(ctx context.Context, outcome *nemesis.Outcome) error {
-	down, _, err := nemesis.StopNode(ctx, o.Cluster, o.node)
+	down, _, err := primitive.StopNode(ctx, o.Cluster, o.node)
 	if err != nil {
 		return err
 	}
@@ -323,7 +324,7 @@ func (o *fileFault) outdate(ctx context.Context, outcome *nemesis.Outcome) error
 	if err != nil {
 		return err
 	}
-	if _, _, err = nemesis.KillNodes(ctx, o.Cluster, o.Remove); err != nil {
+	if _, _, err = primitive.KillNodes(ctx, o.Cluster, o.Remove); err != nil {
 		return err
 	}
 	agreed, err := o.removeMember(ctx)

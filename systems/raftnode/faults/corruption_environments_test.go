@@ -14,6 +14,8 @@ import (
 	"coup/cluster"
 	"coup/docker"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/primitive"
 )
 
 // This test queries the node as a client and reads its log. Catches corruption or an upgrade that has no effect on real
@@ -51,7 +53,7 @@ func TestRestInDocker(t *testing.T) {
 
 func tryRest(t *testing.T, c cluster.Cluster, seed uint64, log func(node string) string, names ...string) {
 	for _, name := range names {
-		faults, err := nemesis.Parse(name)
+		faults, err := catalogue.Parse(name)
 		require.NoError(t, err)
 		fault := faults[0]
 		t.Run(fmt.Sprint(fault.Name, "/", seed), func(t *testing.T) {
@@ -85,7 +87,7 @@ func tryRest(t *testing.T, c cluster.Cluster, seed uint64, log func(node string)
 				require.Equal(t, was[target]+1, wiped(target))
 				voters, _ := reported(t, c)
 				require.ElementsMatch(t, others, voters)
-			case nemesis.RollingUpgrade:
+			case primitive.RollingUpgrade:
 				require.NoError(t, err)
 				require.Equal(t, "second", status.Version)
 				require.Equal(t, "second", out.Binaries[target].Version)
@@ -120,7 +122,7 @@ func tryRest(t *testing.T, c cluster.Cluster, seed uint64, log func(node string)
 			require.Equal(t, nemesis.ResultHealed, installed.Heal(cancelled).Result, "healing twice")
 			after, _ := reported(t, c)
 			require.Equal(t, before, after)
-			if fault.Name != nemesis.RollingUpgrade {
+			if fault.Name != primitive.RollingUpgrade {
 				require.Equal(t, was[target]+1, wiped(target))
 			}
 			require.Eventually(t, func() bool {

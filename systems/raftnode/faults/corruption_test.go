@@ -18,6 +18,8 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/primitive"
 	"coup/raftnode/api"
 	"coup/raftnode/client"
 	"coup/raftnode/raft"
@@ -78,7 +80,7 @@ func (s *fileCluster) examineShelf(files map[string][]byte) (x store.Examination
 	if !bytes.Equal(files["000005.log"], bytes.Repeat([]byte("state"), 20)) {
 		return store.Examination{Latent: corrupt("the state")}, nil
 	}
-	return store.Examination{Digest: nemesis.DigestOf(append(slices.Clone(files["000004.sst"]), files["MANIFEST-000001"]...))}, nil
+	return store.Examination{Digest: primitive.DigestOf(append(slices.Clone(files["000004.sst"]), files["MANIFEST-000001"]...))}, nil
 }
 
 // shelfLog begins each log. The numbers of its entries follow.
@@ -461,11 +463,11 @@ func TestRollingUpgrade(t *testing.T) {
 	first := filepath.Join(t.TempDir(), "first")
 	require.NoError(t, os.WriteFile(first, []byte("a binary"), 0o755))
 	s := newFileCluster(t, 3)
-	require.ErrorContains(t, named(nemesis.RollingUpgrade).Check(s), "--upgrade-to")
-	fault, err := named(nemesis.RollingUpgrade).Value.With(self)
+	require.ErrorContains(t, named(primitive.RollingUpgrade).Check(s), "--upgrade-to")
+	fault, err := named(primitive.RollingUpgrade).Value.With(self)
 	require.NoError(t, err)
 	require.NoError(t, fault.Check(s))
-	require.Equal(t, nemesis.RollingUpgrade+"="+self, nemesis.Spell(fault))
+	require.Equal(t, primitive.RollingUpgrade+"="+self, catalogue.Spell(fault))
 	second, err := fileDigest(self)
 	require.NoError(t, err)
 

@@ -22,6 +22,7 @@ import (
 	"coup/cluster/netns"
 	"coup/docker"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftnode/client"
 	"coup/systems/raftnode"
 )
@@ -193,7 +194,7 @@ type n1Leads struct{}
 func (n1Leads) Leaders(context.Context) []string { return []string{"n1"} }
 
 func tryAll(t *testing.T, c cluster.Cluster) {
-	for _, fault := range nemesis.All() {
+	for _, fault := range catalogue.All() {
 		t.Run(fault.Name, func(t *testing.T) {
 			if err := fault.Check(c); err != nil {
 				t.Skip(err)

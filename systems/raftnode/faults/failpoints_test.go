@@ -14,6 +14,7 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftnode/client"
 )
 
@@ -24,7 +25,7 @@ func TestFailpointsInNamespaces(t *testing.T) {
 	dir := t.TempDir()
 	inNamespaces(t, "../../../cmd/raftnode", cluster.Options{Run: "failpoints", Nodes: 3, Dir: dir, Failpoints: true},
 		func(c cluster.Cluster) {
-			faults, err := nemesis.Parse("disk,clock")
+			faults, err := catalogue.Parse("disk,clock")
 			require.NoError(t, err)
 			tryFailpoints(t, c, func(node string) string { return nodeLog(t, dir, node) }, faults...)
 		}, "clock-rate")
@@ -38,7 +39,7 @@ func TestMessagesInNamespaces(t *testing.T) {
 		func(c cluster.Cluster) {
 			view, breaker := look(t, c), c.(cluster.Breaker)
 			defer view.client.Close()
-			faults, err := nemesis.Parse("messages")
+			faults, err := catalogue.Parse("messages")
 			require.NoError(t, err)
 			require.Len(t, faults, 3)
 			writes := func() bool {
@@ -103,7 +104,7 @@ func TestFailpointsInDocker(t *testing.T) {
 	dir := t.TempDir()
 	inDocker(t, "../../../cmd/raftnode", cluster.Options{Run: "failpoints", Nodes: 3, Dir: dir, Failpoints: true},
 		func(c cluster.Cluster) {
-			faults, err := nemesis.Parse("slow-fsync,fail-fsync,fail-read,torn-write,clock-rate")
+			faults, err := catalogue.Parse("slow-fsync,fail-fsync,fail-read,torn-write,clock-rate")
 			require.NoError(t, err)
 			tryFailpoints(t, c, func(node string) string {
 				require.NoError(t, c.Collect(t.Context(), false))

@@ -12,6 +12,9 @@ import (
 	"coup/cluster"
 	"coup/internal/testing/fakecluster"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/primitive"
+	"coup/nemesis/reconfig"
 )
 
 type fake = fakecluster.Cluster
@@ -26,7 +29,7 @@ func random(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0)) }
 
 // named returns the fault with the given name, including faults that are not specific to raftnode.
 func named(name string) nemesis.Fault {
-	f, found := nemesis.Find(name)
+	f, found := catalogue.Find(name)
 	if !found {
 		panic("there is no fault " + name)
 	}
@@ -37,14 +40,14 @@ func named(name string) nemesis.Fault {
 func spelled(faults []nemesis.Fault) string {
 	var all []string
 	for _, f := range faults {
-		all = append(all, nemesis.Spell(f))
+		all = append(all, catalogue.Spell(f))
 	}
 	return strings.Join(all, ",")
 }
 
 func fileDigest(path string) (string, error) {
 	content, err := os.ReadFile(path)
-	return nemesis.DigestOf(content), err
+	return primitive.DigestOf(content), err
 }
 
 // asking is a view that can also query the nodes.
@@ -67,7 +70,7 @@ func (software) Traits() cluster.Traits {
 	return cluster.Traits{Leader: true, Failpoints: true, AdminAPI: true}
 }
 
-func (software) Reform(ctx context.Context, s *nemesis.Scene, draw nemesis.DrawChange) (nemesis.Installed,
+func (software) Reform(ctx context.Context, s *nemesis.Scene, draw reconfig.DrawChange) (nemesis.Installed,
 	nemesis.Outcome) {
 	return Reform(ctx, s, draw)
 }

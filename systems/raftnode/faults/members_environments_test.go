@@ -11,6 +11,7 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftnode/client"
 )
 
@@ -19,8 +20,8 @@ func TestMembersInNamespaces(t *testing.T) {
 	t.Parallel()
 	inNamespaces(t, "../../../cmd/raftnode", cluster.Options{Run: "members", Nodes: 3, Dir: t.TempDir(), LoseUnsynced: true},
 		func(c cluster.Cluster) {
-			for _, fault := range nemesis.Where(func(f nemesis.Fault) bool { return f.RealNodes && !f.OnRequest }) {
-				if !slices.Contains(nemesis.GroupsOf(fault), "operator") {
+			for _, fault := range catalogue.Where(func(f nemesis.Fault) bool { return f.RealNodes && !f.OnRequest }) {
+				if !slices.Contains(catalogue.GroupsOf(fault), "operator") {
 					t.Run(fault.Name, func(t *testing.T) { tryMembers(t, c, fault) })
 				}
 			}
@@ -33,7 +34,7 @@ func TestMembersInDocker(t *testing.T) {
 	t.Parallel()
 	inDocker(t, "../../../cmd/raftnode", cluster.Options{Run: "members", Nodes: 3, Dir: t.TempDir(), LoseUnsynced: true},
 		func(c cluster.Cluster) {
-			for _, fault := range nemesis.Where(func(f nemesis.Fault) bool { return f.RealNodes && !f.OnRequest }) {
+			for _, fault := range catalogue.Where(func(f nemesis.Fault) bool { return f.RealNodes && !f.OnRequest }) {
 				if slices.Contains([]string{"stop-leader", "swap", "replace", "switch-upstream"}, fault.Name) {
 					t.Run(fault.Name, func(t *testing.T) { tryMembers(t, c, fault) })
 				}
@@ -132,7 +133,7 @@ func TestAbsenceInNamespaces(t *testing.T) {
 	t.Parallel()
 	inNamespaces(t, "../../../cmd/raftnode", cluster.Options{Run: "absence", Nodes: 5, Dir: t.TempDir()},
 		func(c cluster.Cluster) {
-			for _, fault := range nemesis.Where(func(f nemesis.Fault) bool {
+			for _, fault := range catalogue.Where(func(f nemesis.Fault) bool {
 				return f.OnRequest && f.Class == nemesis.ClassOther
 			}) {
 				if fault.Name != "amnesia" && fault.Name != "unknown-members" {

@@ -8,22 +8,24 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/primitive"
+	"coup/nemesis/reconfig"
 	"coup/raftnode/raft"
 	"coup/raftnode/raft/confchange"
 )
 
 // A memberChange is a membership change made in a single step.
 type memberChange struct {
-	nemesis.Change          // removed nodes keep running with their data, unless Wipe is set
-	demote         []string // voters to demote to learners
-	kills          bool     // this fault may have killed the nodes in Remove
-	stops          bool     // removed nodes are stopped with SIGTERM and keep their disks
+	reconfig.Change          // removed nodes keep running with their data, unless Wipe is set
+	demote          []string // voters to demote to learners
+	kills           bool     // this fault may have killed the nodes in Remove
+	stops           bool     // removed nodes are stopped with SIGTERM and keep their disks
 }
 
 // Reform changes the membership with a single admin command. Healing restores the original members. Both are verified
 // by the configuration that a majority reports as committed. A disk is never wiped until its node is verified not to be
 // a member.
-func Reform(ctx context.Context, s *nemesis.Scene, draw nemesis.DrawChange) (nemesis.Installed, nemesis.Outcome) {
+func Reform(ctx context.Context, s *nemesis.Scene, draw reconfig.DrawChange) (nemesis.Installed, nemesis.Outcome) {
 	return reform(ctx, s, func(voters []string, leader string) memberChange {
 		return memberChange{Change: draw(voters, leader, s.Rand)}
 	})
@@ -61,7 +63,7 @@ var demote = nemesis.Fault{
 	Name: "demote", Summary: "demote a minority of the voters, possibly including the leader; they are promoted again " +
 		"later",
 	Class: nemesis.ClassMembership, Groups: []string{"membership"}, KeepsQuorum: true, Minimum: 3, RealNodes: true,
-	Uses: toReform, Proof: nemesis.MembersProof,
+	Uses: toReform, Proof: reconfig.MembersProof,
 	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		return reform(ctx, s, func(voters []string, _ string) memberChange {
 			return memberChange{demote: nemesis.Shuffled(voters, s.Rand)[:1+s.Rand.IntN((len(voters)-1)/2)]}
@@ -132,7 +134,7 @@ func newVotersFault(ctx context.Context, c cluster.Cluster, leader string) (a *m
 // install makes the chosen change and verifies it.
 func (a *memberFault) install(ctx context.Context) (*cluster.Members, error) {
 	if a.Wipe {
-		if _, _, err := nemesis.KillNodes(ctx, a.Cluster, a.Remove); err != nil {
+		if _, _, err := primitive.KillNodes(ctx, a.Cluster, a.Remove); err != nil {
 			return nil, err
 		}
 	}
@@ -333,5 +335,5 @@ func (a *memberFault) deleteNode(ctx context.Context, id string) error {
 	if a.stops {
 		end = a.Cluster.(cluster.Stopper).Stop
 	}
-	return a.Dismiss(ctx, id, end, !a.stops)
+	return reconfig.Dismiss(ctx, a.Executor, id, end, !a.stops)
 }

@@ -15,6 +15,8 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/reconfig"
 	"coup/raftnode/api"
 	"coup/raftnode/client"
 	"coup/raftnode/raft"
@@ -343,9 +345,9 @@ func (e *memberCluster) requireAsBefore(t *testing.T, nodes int) {
 }
 
 func families() []nemesis.Fault {
-	return nemesis.Where(func(f nemesis.Fault) bool {
+	return catalogue.Where(func(f nemesis.Fault) bool {
 		return slices.Contains(f.Groups, "membership") && f.Name != "isolated-removal" && f.Name != "switch-upstream" &&
-			f.Name != nemesis.ConcurrentReconfig // it is not specific to raftnode, and package nemesis tests it
+			f.Name != reconfig.ConcurrentReconfig // it is not specific to raftnode, and package nemesis tests it
 	})
 }
 
@@ -557,7 +559,7 @@ func TestStopsAreProvenAndHealed(t *testing.T) {
 
 // Catches a recipe that leaves a different cluster than it specifies, and a step that counts as done but is not.
 func TestRecipes(t *testing.T) {
-	for _, recipe := range nemesis.Recipes() {
+	for _, recipe := range catalogue.Recipes() {
 		synctest.Test(t, func(t *testing.T) {
 			e := newEventCluster(t, recipe.Nodes)
 			for i, step := range recipe.Steps {
@@ -595,7 +597,7 @@ func TestRecipes(t *testing.T) {
 		require.Equal(t, nemesis.ResultHealed, in.Heal(t.Context()).Result)
 		e.requireAsBefore(t, 5)
 	})
-	_, err := nemesis.FindRecipe("shrinkage")
+	_, err := catalogue.FindRecipe("shrinkage")
 	require.ErrorContains(t, err, "growth")
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/primitive"
 )
 
 // messages describes a fault that drops, delays or duplicates Raft messages on all nodes. Degraded links cannot do
@@ -87,7 +88,7 @@ func (m messages) install(ctx context.Context, s *nemesis.Scene) (nemesis.Instal
 		return err
 	})
 	if err == nil {
-		err = a.ProveWithin(ctx, nemesis.WriteTime, func(ctx context.Context) (err error) {
+		err = a.ProveWithin(ctx, primitive.WriteTime, func(ctx context.Context) (err error) {
 			if outcome.Failpoints, err = a.order(ctx, a.faults); err != nil {
 				return err
 			}

@@ -10,6 +10,7 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // Catches a snapshot that was not really replaced while it was sent, and a follower that does not
@@ -27,7 +28,7 @@ func TestSnapshotsAreOutdatedInNamespaces(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		go writeOn(ctx, view)
-		faults, err := nemesis.Parse("superseded-snapshot")
+		faults, err := catalogue.Parse("superseded-snapshot")
 		require.NoError(t, err)
 		require.NoError(t, faults[0].Check(c))
 		installed, out := faults[0].Install(ctx, c, view, rand.New(rand.NewPCG(7, 7)))

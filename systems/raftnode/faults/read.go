@@ -10,6 +10,7 @@ import (
 	"coup/internal/catchup"
 	"coup/internal/faultspec"
 	"coup/nemesis"
+	"coup/nemesis/primitive"
 	"coup/raftnode/api"
 )
 
@@ -42,11 +43,11 @@ var failRead = unreadable.On(nemesis.Fault{
 	},
 })
 
-var unreadable = nemesis.DiskFault{Ends: "injected: read"}
+var unreadable = primitive.DiskFault{Ends: "injected: read"}
 
 // unreadDisk is an active fail-read fault.
 type unreadDisk struct {
-	*nemesis.BrokenDisk
+	*primitive.BrokenDisk
 	nodes adminSession
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"coup/internal/faultspec"
 	"coup/nemesis"
+	"coup/nemesis/primitive"
 	"coup/raftnode/raft"
 )
 
@@ -25,29 +26,29 @@ func recipes() []nemesis.Recipe {
 	}, {
 		Name: "leader-falls-in-joint", Nodes: 5,
 		Summary: "kill, partition and pause the leader at each of the three events of joint consensus",
-		Steps: across([]nemesis.Fault{nemesis.KillLeader, nemesis.IsolateLeader, nemesis.PauseLeader},
+		Steps: across([]nemesis.Fault{primitive.KillLeader, primitive.IsolateLeader, primitive.PauseLeader},
 			jointEntered, jointAcknowledged, jointLeft),
 		Hold: 3 * time.Second, Rest: 3 * time.Second,
 	}, {
 		Name: "new-leader-falls", Nodes: 5,
 		Summary: "kill, partition or pause each new leader before any other node learns of it",
 		Steps: slices.Repeat(across([]nemesis.Fault{
-			nemesis.KillLeader, nemesis.IsolateLeader, nemesis.PauseLeader,
+			primitive.KillLeader, primitive.IsolateLeader, primitive.PauseLeader,
 		}, becameLeader), 3),
 		Hold: 3 * time.Second, Rest: 3 * time.Second,
 	}, {
 		Name: "snapshot-under-partition", Nodes: 5,
 		Summary: "isolate the leader, split the cluster, or kill the leader when it begins a snapshot",
 		Steps: slices.Repeat(across([]nemesis.Fault{
-			nemesis.IsolateLeader, nemesis.Split, nemesis.KillLeader,
+			primitive.IsolateLeader, primitive.Split, primitive.KillLeader,
 		}, snapshotBegun), 3),
 		Hold: 4 * time.Second, Rest: 3 * time.Second,
 	}, {
 		Name: "deposed-administrator", Nodes: 5,
 		Summary: "ask a partitioned leader to remove all other nodes; partition or pause a leader during joint consensus",
 		Steps: slices.Repeat([]nemesis.Fault{
-			isolatedRemoval, across([]nemesis.Fault{nemesis.IsolateLeader}, jointEntered)[0],
-			across([]nemesis.Fault{nemesis.PauseLeader}, jointAcknowledged)[0],
+			isolatedRemoval, across([]nemesis.Fault{primitive.IsolateLeader}, jointEntered)[0],
+			across([]nemesis.Fault{primitive.PauseLeader}, jointAcknowledged)[0],
 		}, 3),
 		Hold: 4 * time.Second, Rest: 3 * time.Second,
 	}}

@@ -8,6 +8,7 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/primitive"
 )
 
 // Product holds the faults, recipes and events that are specific to raftnode.
@@ -45,7 +46,7 @@ func own() []nemesis.Fault {
 			draw: func(rng nemesis.Rand) cluster.MessageFaults {
 				return cluster.MessageFaults{Late: randomDelayedShare(rng), Longest: randomDelay(rng)}
 			},
-			parameter: nemesis.Delays(leastLate, mostLate), hit: func(c cluster.MessageCounts) uint64 { return c.Late },
+			parameter: primitive.Delays(leastLate, mostLate), hit: func(c cluster.MessageCounts) uint64 { return c.Late },
 		}.on(nemesis.Fault{
 			Name: "delay-messages", Summary: "delay messages between nodes, so that later ones overtake them",
 			Details: "Either 5% to 40% of the requests and responses are delayed, or all of them, up to a random limit " +
@@ -56,7 +57,7 @@ func own() []nemesis.Fault {
 			draw: func(rng nemesis.Rand) cluster.MessageFaults {
 				return cluster.MessageFaults{Twice: randomShare(rng, 5, 50), Longest: randomDelay(rng)}
 			},
-			parameter: nemesis.Shares(0.01, 1), hit: func(c cluster.MessageCounts) uint64 { return c.Twice },
+			parameter: primitive.Shares(0.01, 1), hit: func(c cluster.MessageCounts) uint64 { return c.Twice },
 		}.on(nemesis.Fault{
 			Name: "duplicate-messages", Summary: "deliver a fraction of the requests between nodes a second time, after a delay",
 			Details: "The fraction is chosen at random between 5% and 50%. The duplicate is delayed as in `delay-messages`.",
@@ -65,7 +66,7 @@ func own() []nemesis.Fault {
 			draw: func(rng nemesis.Rand) cluster.MessageFaults {
 				return cluster.MessageFaults{Lost: randomShare(rng, 2, 15)}
 			},
-			parameter: nemesis.Shares(0.01, 0.2), hit: func(c cluster.MessageCounts) uint64 { return c.Lost },
+			parameter: primitive.Shares(0.01, 0.2), hit: func(c cluster.MessageCounts) uint64 { return c.Lost },
 		}.on(nemesis.Fault{
 			Name:    "lose-messages",
 			Summary: "drop a fraction of the requests and responses between nodes, with no retransmission by the connection",

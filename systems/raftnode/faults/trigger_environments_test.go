@@ -9,6 +9,7 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 )
 
 // This test queries the other nodes for their configuration. Catches faults that claim to have been injected during a
@@ -55,7 +56,7 @@ func tryEvent(t *testing.T, c cluster.Cluster, name string) {
 	nodes, names := reach(t, c)
 	require.Equal(t, names, before)
 	defer load(t, nodes, []string{leader})()
-	faults, err := nemesis.Parse(name)
+	faults, err := catalogue.Parse(name)
 	require.NoError(t, err)
 	fault := faults[0]
 	require.NoError(t, fault.Check(c))
@@ -93,7 +94,7 @@ func tryEvent(t *testing.T, c cluster.Cluster, name string) {
 
 func tryAdministrators(t *testing.T, c cluster.Cluster) {
 	before, leader := reported(t, c)
-	faults, err := nemesis.Parse("joint-reconfig")
+	faults, err := catalogue.Parse("joint-reconfig")
 	require.NoError(t, err)
 	installed, out := faults[0].Install(t.Context(), c, leads(leader), rand.New(rand.NewPCG(7, 7)))
 	require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)

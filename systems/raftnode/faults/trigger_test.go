@@ -14,6 +14,7 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/raftnode/actionlog"
 	"coup/raftnode/api"
 	"coup/raftnode/client"
@@ -237,7 +238,7 @@ func (h *eventCluster) writes(ctx context.Context) {
 }
 
 func parsed(t *testing.T, name string) nemesis.Fault {
-	faults, err := nemesis.Parse(name)
+	faults, err := catalogue.Parse(name)
 	require.NoError(t, err)
 	require.Len(t, faults, 1)
 	return faults[0]
@@ -373,7 +374,7 @@ func TestFaultsAtEventsAreChosen(t *testing.T) {
 		"split@leader,kill-leader,split:2":                         "kill-leader,split:2,split@leader",
 		"all,-network,-membership,-process,one-way@snapshot-start": "half-open",
 	} {
-		faults, err := nemesis.Parse(list)
+		faults, err := catalogue.Parse(list)
 		require.NoError(t, err, list)
 		if want == "half-open" {
 			require.Equal(t, "one-way@snapshot-start", faults[len(faults)-1].Name)
@@ -392,7 +393,7 @@ func TestFaultsAtEventsAreChosen(t *testing.T) {
 		"kill-leader@leader=2":      "only fsync takes a number above 1",
 		"kill-leader@leader@leader": "there is no such event",
 	} {
-		_, err := nemesis.Parse(list)
+		_, err := catalogue.Parse(list)
 		require.ErrorContains(t, err, problem, list)
 	}
 	fault := parsed(t, "kill-leader@joint-left")

@@ -9,6 +9,7 @@ import (
 	"coup/cluster"
 	"coup/internal/catchup"
 	"coup/nemesis"
+	"coup/nemesis/primitive"
 	"coup/raftnode/api"
 	"coup/raftnode/raft/confchange"
 )
@@ -128,7 +129,7 @@ func (r *upstreamFault) disableUpstream(ctx context.Context, upstream string) er
 	kill := r.kills && !slices.ContainsFunc(r.before, isDown)
 	r.kills = !kill
 	if kill {
-		d, _, err := nemesis.KillNodes(ctx, r.Cluster, []string{upstream})
+		d, _, err := primitive.KillNodes(ctx, r.Cluster, []string{upstream})
 		r.taken.Now = d
 		return err
 	}

@@ -25,6 +25,7 @@ import (
 	"coup/internal/results/report"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/nemesis/faultdoc"
 	"coup/systems/builtin"
 	"coup/workload"
@@ -63,14 +64,21 @@ func source(t *testing.T, dir string) map[string]string {
 }
 
 func TestUnregisteredDeclarations(t *testing.T) {
+	const registry = "a fault needs to be in faults, in nemesis/catalogue/registry.go"
 	for dir, needs := range map[string]string{
-		"nemesis":           "a fault needs its name in faults, in registry.go",
-		"workload":          "a workload needs to be passed to registerBuiltIn",
-		"checker":           "a checker needs its row in registry.go",
-		"checker/model":     "a model needs its row in registry.go",
-		"checker/progress":  "a rule needs to be called by Availability or Cover",
-		"checker/raftstate": "a checker needs its row in checker/registry.go",
-		"checker/register":  "an algorithm needs to be called by Linearizability or Live",
+		"nemesis":             registry,
+		"nemesis/catalogue":   registry,
+		"nemesis/crashfault":  registry,
+		"nemesis/maintenance": registry,
+		"nemesis/player":      registry,
+		"nemesis/primitive":   registry,
+		"nemesis/reconfig":    registry,
+		"workload":            "a workload needs to be passed to registerBuiltIn",
+		"checker":             "a checker needs its row in registry.go",
+		"checker/model":       "a model needs its row in registry.go",
+		"checker/progress":    "a rule needs to be called by Availability or Cover",
+		"checker/raftstate":   "a checker needs its row in checker/registry.go",
+		"checker/register":    "an algorithm needs to be called by Linearizability or Live",
 	} {
 		names, err := unused(filepath.Join(root, dir))
 		require.NoError(t, err)
@@ -114,7 +122,7 @@ var anyNode = []string{"split", "bridge", "demote", "step-down", "joint-reconfig
 	"transfer"}
 
 func TestFaults(t *testing.T) {
-	for _, f := range nemesis.Every() {
+	for _, f := range catalogue.Every() {
 		for field, text := range map[string]string{"Summary": f.Summary, "Uses": f.Requirements(), "Proof": f.Proof} {
 			if text == "" || strings.HasSuffix(text, ".") {
 				t.Errorf("the fault %s needs its %s, without a full stop: %q", f.Name, field, text)
@@ -133,7 +141,7 @@ func TestFaults(t *testing.T) {
 			t.Errorf("the fault %s needs its Class, such as %s", f.Name, nemesis.ClassNetwork)
 		}
 		speaks := strings.Contains(f.Summary, "leader") || strings.Contains(f.Summary, "follower")
-		hits := nemesis.RoleOf(nemesis.Event{Fault: f.Name}).Is != ""
+		hits := catalogue.RoleOf(nemesis.Event{Fault: f.Name}).Is != ""
 		if hits != speaks && (hits || f.Strategy == "") && !slices.Contains(anyNode, f.Name) {
 			t.Errorf("the fault %s needs its Role if it hits the leader, or a follower; else name it in anyNode, here", f.Name)
 		}

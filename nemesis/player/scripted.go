@@ -1,0 +1,291 @@
+package player
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"coup/cluster"
+	"coup/nemesis"
+	"coup/nemesis/liveness"
+	"coup/nemesis/primitive"
+	"coup/nemesis/script"
+)
+
+// A Scripted describes a built-in fault that plays a script. The schedule decides how long such a fault lasts, so the
+// script has three parts. In each, $election and $rejoin stand for the times that an election and a catch-up may take.
+//
+// The events of the fault describe it as a whole, so it has one cause. Its actions are the [nemesis.Outcome.Parts].
+type Scripted struct {
+	Inject  string // the steps that bring the fault about
+	Held    string // those that follow while it is active; the first is a delay, and they wait for no event
+	Healing string // those before whatever is left is undone
+
+	Targets string // the name of the fault's targets; by default, they are those of its first action
+	Event   string // a clause for Connections.After, in which $NAME stands for nodes
+	// Vary, if not nil, adapts a copy of the description to one injection. After an error, the fault is skipped.
+	Vary func(ctx context.Context, s *nemesis.Scene, sc *Scripted) error
+
+	// Only vary sets these.
+	Cast  map[string][]string // the nodes for some names, whatever their steps select
+	Traps []cluster.Trap      // for the step hold
+	First []script.Step       // generated steps that precede those of inject
+	// More, if not nil, generates further steps whenever those of held have run out.
+	More func(ctx context.Context) []script.Step
+}
+
+// On fills in f as that fault.
+func (sc Scripted) On(f nemesis.Fault) nemesis.Fault {
+	parts := sc.parse(0)
+	if sc.Healing != "" && sc.Held == "" {
+		parts[1] = []script.Step{{Form: script.Wait, Time: time.Second}}
+	}
+	f.Steps = script.Script{Steps: slices.Concat(parts[:]...)}.Lines()
+	f.Do = func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
+		return sc.install(ctx, s, f.Name)
+	}
+	return f
+}
+
+// rejoinWait, plus a failover, is how long a node gets to catch up.
+const rejoinWait = 1500 * time.Millisecond
+
+// parse returns the steps of the three parts, for a system with some failover time.
+func (sc Scripted) parse(failover time.Duration) (parts [3][]script.Step) {
+	times := strings.NewReplacer("$election", (nemesis.ElectionWait + failover).String(),
+		"$rejoin", (rejoinWait + failover).String())
+	text, parsed := "", 0
+	for i, part := range []string{sc.Inject, sc.Held, sc.Healing} {
+		if part != "" {
+			text += times.Replace(part) + "\n"
+			parts[i] = mustParse(text).Steps[parsed:]
+			parsed += len(parts[i])
+		}
+	}
+	return parts
+}
+
+func mustParse(text string) script.Script {
+	s, err := script.Parse(text)
+	if err != nil {
+		panic(fmt.Sprintf("a built-in script is invalid: %v", err))
+	}
+	return s
+}
+
+func (sc Scripted) install(ctx context.Context, s *nemesis.Scene, name string) (nemesis.Installed, nemesis.Outcome) {
+	if sc.Vary != nil {
+		if err := sc.Vary(ctx, s, &sc); err != nil {
+			return nil, nemesis.Skipped(err)
+		}
+	}
+	parts := sc.parse(cluster.TraitsOf(s.Cluster).Failover)
+	f := &scriptedFault{Scripted: sc, name: name, queue: parts[1], last: parts[2]}
+	f.By = nemesis.Executor{Cluster: s.Cluster}
+	f.player = newBuiltInPlayer(ctx, s, script.Script{Steps: parts[0]}.Has(script.RequireCatchUp))
+	f.player.network.aim = sc.Traps
+	defer context.AfterFunc(ctx, f.player.stop)()
+	complete, err := f.takeAll(ctx, append(sc.First, parts[0]...))
+	f.player.startClients()
+	done := func(a *nemesis.ScriptAction) bool {
+		return a.Install.Result != nemesis.ResultSkipped || a.Install.Links != nil
+	}
+	if f.player.proofs.Wait(); !slices.ContainsFunc(f.player.actions, done) || errors.Is(err, primitive.ErrNoTraffic) {
+		if f.last = nil; f.Heal(ctx).Result == nemesis.ResultHealed {
+			return nil, nemesis.Skipped(cmp.Or(err, errors.New("it "+f.player.unfinished)))
+		}
+	}
+	outcome := f.injected(ctx, err)
+	if !complete || outcome.Result != nemesis.ResultInstalled {
+		f.last = nil
+	} else {
+		f.Step = f.proceed
+		f.Failure = f.proceed(ctx)
+	}
+	return f, outcome
+}
+
+// newBuiltInPlayer returns a player whose steps are still to be added. tests means that they require progress.
+func newBuiltInPlayer(ctx context.Context, s *nemesis.Scene, tests bool) *player {
+	watcher, watches := s.View.(nemesis.Watcher)
+	if !watches {
+		watcher = stopwatch(time.Now())
+	}
+	p := newPlayer(script.Script{}, s, watcher, playOptions{})
+	p.builtIn = true
+	p.began = p.now()
+	p.unfinished = ""
+	p.resolver = script.NewResolver(playerCluster{p, ctx})
+	if p.consensus = tests && liveness.OwesProgress(ctx, s); !tests {
+		p.auditor = nil
+	}
+	return p
+}
+
+// A stopwatch is a [nemesis.Watcher] that knows only the time since it was started.
+type stopwatch time.Time
+
+func (s stopwatch) Watch() nemesis.Watch { return nemesis.Watch{Now: time.Since(time.Time(s))} }
+
+// A scriptedFault is an active [scripted] fault.
+type scriptedFault struct {
+	nemesis.PeriodicFault
+	Scripted
+	name   string
+	player *player
+
+	queue, last []script.Step // what is left of held and healing
+	hit         []string      // the targets
+	changes     int           // of the partition, since the injection
+}
+
+// take plays one step.
+func (f *scriptedFault) take(ctx context.Context, step script.Step) error {
+	p := f.player
+	if nodes := f.Cast[step.Name]; nodes != nil {
+		step.Nodes = nodes
+	}
+	p.script.Steps = append(p.script.Steps, step)
+	return p.take(ctx, len(p.script.Steps)-1)
+}
+
+// courtesies are the waits that only give nodes some time.
+var courtesies = []script.Form{script.AwaitCatchUp, script.AwaitTimeout, script.AwaitResponse}
+
+// takeAll plays steps until one fails that the others depend on. It returns an error if that was to change the cluster.
+func (f *scriptedFault) takeAll(ctx context.Context, steps []script.Step) (complete bool, _ error) {
+	for _, step := range steps {
+		err := f.take(ctx, step)
+		if errors.Is(err, liveness.ErrMissed) { // the run has recorded the outage
+			return false, nil
+		}
+		if err == nil || slices.Contains(courtesies, step.Form) {
+			continue
+		}
+		f.player.noteOmission(step, err)
+		switch {
+		case step.Name != "" && !handlers[step.Form].disturbs, step.Form == script.Start: // the run reports an exit
+			return false, nil
+		case handlers[step.Form].disturbs:
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// injected returns the outcome of the injection, which has ended with err.
+func (f *scriptedFault) injected(ctx context.Context, err error) nemesis.Outcome {
+	p := f.player
+	o := nemesis.Outcome{Targets: p.resolver.Named(f.Targets), Processes: map[string]cluster.ProcessState{}}
+	for _, a := range p.actions {
+		maps.Copy(o.Processes, a.Install.Processes)
+		o = o.Merge(a.Install.Outcome)
+	}
+	o.Result, o.Reason = nemesis.ResultInstalled, ""
+	err = cmp.Or(p.failure, err)
+	p.failure = nil
+	if n := &p.network; len(n.cuts) > 0 { // checkers rely on the cut that holds from now on
+		o.Links = nil
+		var unopened error
+		o.Probes, unopened = p.probeOpenLinks(ctx)
+		err = cmp.Or(err, unopened)
+		for _, c := range n.cuts {
+			o.Links = append(o.Links, nemesis.LinksWithout(c.links, o.Links)...)
+			o.Probes = append(o.Probes, c.Install.Probes...)
+		}
+	}
+	if traps := p.network.traps; traps != nil {
+		err = cmp.Or(err, traps.Look(ctx))
+		o.Connections = &nemesis.Connections{Catches: traps.Catches}
+		if p.unfinished == "" {
+			o.Connections.After = os.Expand(f.Event, func(name string) string {
+				return strings.Join(p.resolver.Named(name), " ")
+			})
+		}
+	}
+	if err == nil {
+		o.Notes = f.takeNotes()
+	}
+	f.hit = o.Targets
+	return o.Unless(err)
+}
+
+// takeNotes returns a note on the first step that has been omitted since the previous call, if there is one.
+func (f *scriptedFault) takeNotes() []string {
+	p := f.player
+	if p.unfinished == "" {
+		return nil
+	}
+	defer func() { p.unfinished = "" }()
+	return []string{fmt.Sprintf("%s %s.", f.name, p.unfinished)}
+}
+
+// proceed takes the steps of the active fault up to the next delay. The schedule lets that pass, so it also works in a
+// sequential cluster.
+func (f *scriptedFault) proceed(ctx context.Context) error {
+	p := f.player
+	p.findNodes()
+	before := p.cutNow()
+	for {
+		if len(f.queue) == 0 && f.More != nil {
+			f.queue = f.More(ctx)
+		}
+		if len(f.queue) == 0 {
+			f.Step = nil
+			break
+		}
+		step := p.drawn(f.queue[0])
+		if step.After > 0 {
+			f.Rests = nemesis.Regularly(step.After)
+			f.queue[0].After = 0
+			break
+		}
+		if f.queue = f.queue[1:]; step.Form == script.Wait {
+			f.Rests = nemesis.Regularly(step.Time)
+			break
+		}
+		p.noteOmission(step, f.take(ctx, step))
+		for _, node := range p.nodes {
+			p.fail(p.processes[node].unstarted)
+		}
+	}
+	p.proofs.Wait()
+	if !slices.Equal(before, p.cutNow()) {
+		f.changes++
+	}
+	return p.failure
+}
+
+// Heal implements Installed.
+func (f *scriptedFault) Heal(ctx context.Context) nemesis.Outcome {
+	p := f.player
+	f.Step = nil
+	notes := f.takeNotes()
+	ordered, cancel := f.By.Healing(ctx)
+	defer cancel()
+	defer context.AfterFunc(ordered, p.stop)()
+	_, _ = f.takeAll(ordered, f.last) // the player undoes whatever these leave
+	f.last = nil
+	o := p.Heal(ctx)
+	o.Parts, o.Combination = o.Combination.Actions, nil
+	o.Targets, o.Changes, o.Notes = f.hit, f.changes, notes
+	o.Untested = ""
+	for _, a := range o.Parts {
+		o.Untested = cmp.Or(o.Untested, a.Heal.Untested)
+		if o.Failpoints == nil { // an earlier attempt may have repaired it
+			o.Failpoints = a.Heal.Failpoints
+		}
+		for node := range a.Install.Processes {
+			if _, seen := o.Processes[node]; !seen && a.Heal.Result == nemesis.ResultHealed { // a step has resumed it
+				o.Processes[node] = a.Heal.Processes[node]
+			}
+		}
+	}
+	return o
+}

@@ -1,0 +1,82 @@
+package player
+
+import (
+	"context"
+
+	"coup/nemesis"
+	"coup/nemesis/primitive"
+	"coup/nemesis/script"
+)
+
+// A handler carries out one form of step. An error means that the step was impossible, or has given up. A step does
+// nothing to a node that is already as the step would leave it, so any part of a script can be played.
+type handler struct {
+	take func(p *player, ctx context.Context, s selected) error
+	// disturbs means that the step changes the cluster, so that it could cure a hang.
+	disturbs bool
+	needs    []nemesis.Ability
+}
+
+// handlers has an entry for each of script.Forms.
+var handlers = map[script.Form]handler{
+	script.Choose:    {(*player).nothing, false, nil},
+	script.Isolate:   {(*player).isolate, true, []nemesis.Ability{nemesis.ToCut}},
+	script.Partition: {(*player).partition, true, []nemesis.Ability{nemesis.ToCut}},
+	script.Cut:       {(*player).cut, true, []nemesis.Ability{nemesis.ToCut}},
+	script.Drop:      {(*player).drop, true, []nemesis.Ability{nemesis.ToCut}},
+	script.DropTo:    {(*player).dropTo, true, []nemesis.Ability{nemesis.ToCut}},
+	script.Separate:  {(*player).separate, true, []nemesis.Ability{nemesis.ToCut}},
+	script.Elect:     {(*player).elect, true, []nemesis.Ability{nemesis.ToCut, nemesis.ToReportLeader}},
+	script.HealAll:   {(*player).reconnect, true, nil},
+	script.Heal:      {(*player).reconnect, true, nil},
+
+	script.StopClients:  {(*player).stopClients, false, []nemesis.Ability{nemesis.ToWait}},
+	script.StartClients: {(*player).resumeLoad, false, nil},
+	script.SetLoad:      {(*player).setLoad, false, nil},
+	script.Flood:        {(*player).flood, false, []nemesis.Ability{nemesis.ToWait}},
+	script.Fill:         {(*player).fill, false, []nemesis.Ability{nemesis.ToWait}},
+	script.WriteLarge:   {(*player).writeLarge, false, []nemesis.Ability{nemesis.ToWait}},
+
+	script.Crash:       {(*player).crash, true, []nemesis.Ability{toRestart}},
+	script.Start:       {(*player).restart, true, nil},
+	script.Pause:       {(*player).pause, true, []nemesis.Ability{nemesis.ToFreeze}},
+	script.Resume:      {(*player).unpause, true, nil},
+	script.CrashAt:     {(*player).arm, true, []nemesis.Ability{toRestart, toSeeCalls, nemesis.ToWait}},
+	script.CrashAgain:  {(*player).nothing, false, nil}, // the step before it has armed the node
+	script.CrashSynced: {(*player).crashSynced, true, []nemesis.Ability{toRestart, toSeeCalls, nemesis.ToWait}},
+	script.StallAt:     {(*player).arm, true, []nemesis.Ability{toSeeCalls, nemesis.ToWait}},
+
+	script.ShiftClock: {(*player).shiftClock, true, []nemesis.Ability{toSkewClocks}},
+	script.ScaleClock: {(*player).scaleClock, true, []nemesis.Ability{toSkewClocks}},
+	script.SlowSyncs:  {(*player).slowSyncs, true, []nemesis.Ability{toSlowDisks}},
+	script.Repair:     {(*player).repair, true, nil},
+
+	script.Remove:   {(*player).remove, true, []nemesis.Ability{toRemoveMember}},
+	script.Add:      {(*player).add, true, []nemesis.Ability{toRemoveMember}},
+	script.Transfer: {(*player).transfer, true, []nemesis.Ability{toTransferLeadership}},
+
+	script.Hold:          {(*player).hold, true, []nemesis.Ability{primitive.ToIntercept}},
+	script.HoldTransfer:  {(*player).holdTransfer, true, []nemesis.Ability{primitive.ToIntercept}},
+	script.LoseResponses: {(*player).loseResponses, true, []nemesis.Ability{primitive.ToIntercept}},
+	script.Release:       {(*player).release, true, nil},
+
+	script.Maintain:        {(*player).maintain, true, []nemesis.Ability{nemesis.ToWait}},
+	script.StopMaintenance: {(*player).stopMaintenance, false, nil},
+
+	script.Wait:           {(*player).wait, false, nil},
+	script.WaitBetween:    {(*player).wait, false, nil}, // see player.drawn
+	script.At:             {(*player).at, false, nil},
+	script.AwaitLeader:    {(*player).awaitOtherLeader, false, []nemesis.Ability{nemesis.ToReportLeader}},
+	script.AwaitLeads:     {(*player).awaitLeads, false, []nemesis.Ability{nemesis.ToReportLeader}},
+	script.AwaitCatchUp:   {(*player).awaitCatchUp, false, nil},
+	script.AwaitTimeout:   {(*player).awaitTimeout, false, []nemesis.Ability{nemesis.ToReportLeader}},
+	script.AwaitResponse:  {(*player).awaitResponse, false, nil},
+	script.AwaitSnapshots: {(*player).awaitSnapshots, false, []nemesis.Ability{toSeeCalls, nemesis.ToWait}},
+	script.AwaitWrites:    {(*player).awaitWrites, false, nil},
+	script.AwaitHit:       {(*player).awaitHit, false, nil},
+
+	script.RequireWrite:   {(*player).requireWrite, false, []nemesis.Ability{nemesis.ToWait}},
+	script.RequireCatchUp: {(*player).requireCatchUp, false, []nemesis.Ability{nemesis.ToWait, nemesis.ToReportLeader}},
+}
+
+func (*player) nothing(context.Context, selected) error { return nil }

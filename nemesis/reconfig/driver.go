@@ -1,0 +1,539 @@
+package reconfig
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"coup/cluster"
+	"coup/history/membership"
+	"coup/nemesis"
+	"coup/nemesis/discard"
+	"coup/nemesis/liveness"
+	"coup/nemesis/turns"
+)
+
+// This file is the driver of the fault concurrent-reconfig. It sends conflicting membership changes in rounds while the
+// leader fails, records them for package membership to check, and restores the original members.
+//
+// After one or two spare nodes have started, each round has these steps:
+//
+//  1. Two or three admin clients send membership changes to different nodes at the same time. A change adds a node,
+//     removes a node, or promotes a learner (a member without a vote) to a voter. The changes may concern different
+//     nodes, or conflict over the same node. If a follower refuses a change, the client sends it to the leader.
+//  2. In most rounds, coup kills, pauses or partitions the leader. It often first partitions the leader from the
+//     majority, so that it can append a change to its log but cannot commit it. races.go has the variants.
+//  3. In most rounds, the clients ask the new leader for the member list and send it more changes.
+//  4. coup restores the failed leader and asks the nodes for the member list. If it killed the leader and the system's
+//     member list is linearizable, it also queries that node after its restart. It then checks all requests so far.
+//
+// If the changes have canceled each other out, coup sends more. Once the members differ from the original ones, it lets
+// clients write for a few seconds, and kills and restarts the leader once more without sending a change. The node must
+// recover the new members from its log or its snapshot, and must not take them from its start command.
+//
+// coup limits which nodes it removes. It always keeps at least two of the original members. In some systems, a node
+// exits when it is removed. For such a system, coup removes so few nodes that the cluster keeps a quorum under any
+// combination of the changes.
+
+const (
+	// maxFirstRounds is how many rounds installation may take to do everything that the fault's proof requires.
+	maxFirstRounds = 10
+	// faultFreeRounds is how many of them have no leader failure.
+	faultFreeRounds = 3
+	// restoreTime bounds the first attempt to restore the original members, in addition to the system's failover time.
+	// restoreRetryTime bounds each later one. All attempts must fit in the fault's Patience, or the run would end without
+	// the reason and without the latest requests.
+	restoreTime      = 40 * time.Second
+	restoreRetryTime = 8 * time.Second
+	// restorePause is the time between two steps of that attempt.
+	restorePause = 200 * time.Millisecond
+)
+
+// reconfiguration is an active concurrent-reconfig or change-roles fault.
+type reconfiguration struct {
+	nemesis.Executor
+	*adminClients
+	name     string // of the fault
+	scene    *nemesis.Scene
+	grower   cluster.Grower
+	original []string // the members before the fault
+	movable  []string // the nodes whose membership may change; all others remain voters
+	turns    turns.Queue
+
+	deck    []membershipRace   // the scenarios that have not been played since the last shuffle
+	failure nemesis.Successive // the active leader failure
+	// lead is how long each kind of failure took to inject last time.
+	lead             map[string]time.Duration
+	clients          int  // how many admin clients the current round has started
+	acknowledged     int  // how many changes were acknowledged before the first round
+	restoring        bool // Heal has been called
+	reportedRequests int  // how much of the history the installation event holds
+	reportedFailures int
+	roundError       error // of the first round that failed after the fault was proven
+
+	learnersKeepUp  bool   // a learner has been seen to catch up
+	laggingLearners string // see Outcome
+	unannounced     string // a member whose new address the cluster has not acknowledged yet
+	consensus       bool   // a connected majority must make progress
+	stuck           bool   // the cluster has missed a goal
+}
+
+func newReconfiguration(s *nemesis.Scene, name string) *reconfiguration {
+	return &reconfiguration{Executor: nemesis.Executor{Cluster: s.Cluster}, adminClients: newAdminClients(s), name: name,
+		scene: s, grower: s.Cluster.(cluster.Grower), original: nemesis.IDs(s.Cluster), lead: map[string]time.Duration{}}
+}
+
+// begin lists the members and starts the spare nodes. If that fails, it returns the result of the injection.
+func (r *reconfiguration) begin(ctx context.Context) (_ nemesis.Installed, _ nemesis.Outcome, ok bool) {
+	if err := r.ProveWithin(ctx, nemesis.ProofTime+r.failover, r.checkInitial); err != nil {
+		return nil, nemesis.Skipped(err), false
+	}
+	r.consensus = liveness.OwesProgress(ctx, r.scene)
+	if err := r.chooseMovable(ctx); err != nil {
+		if r.Heal(ctx).Result == nemesis.ResultHealed {
+			return nil, nemesis.Skipped(err), false
+		}
+		return r, nemesis.Outcome{Targets: r.movable}.Unless(err), false
+	}
+	return nil, nemesis.Outcome{}, true
+}
+
+func installReconfiguration(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
+	begun := time.Now()
+	r := newReconfiguration(s, ConcurrentReconfig)
+	if installed, outcome, ok := r.begin(ctx); !ok {
+		return installed, outcome
+	}
+	// The rounds are played even if the changes have no effect, because they may show why.
+	quorum, ineffective := r.proveEffect(ctx)
+	r.permanent = nemesis.Without(r.original, r.movable...)
+	if ineffective == nil {
+		r.removeLeader(ctx)
+	}
+	r.acknowledged = r.history.Stats().OK
+	var err error
+	for round := 0; round < maxFirstRounds && r.violation == nil && !r.stuck && ctx.Err() == nil; round++ {
+		// The calm rounds come first, because they are quick and leave no request undecided, so that every response is
+		// checked exactly. They also change the members before a node has to recover them from its disk.
+		next := membershipRace{}
+		if round >= faultFreeRounds && r.history.Stats().Interrupted == 0 {
+			next = provingRaces[(round-faultFreeRounds)%len(provingRaces)]
+		}
+		if err = r.round(ctx, next); err != nil {
+			break
+		}
+		if err = r.unproven(); err == nil {
+			r.roundError = r.attack(ctx, begun)
+			break
+		}
+	}
+	outcome := r.report()
+	if outcome = WithQuorum(outcome, quorum, ineffective); outcome.Result != nemesis.ResultInstalled {
+		return r, outcome
+	}
+	if r.stuck { // the run has recorded the outage
+		return r, outcome
+	}
+	return r, outcome.Unless(cmp.Or(err, r.unproven()))
+}
+
+// removeLeader asks the leader to remove itself, if it is movable, and gives it time to step down. Random changes
+// seldom hit the leader, and the next change or failure would hide one that stays in office.
+func (r *reconfiguration) removeLeader(ctx context.Context) {
+	if r.violation != nil || r.stopsWhenRemoved() || !cluster.TraitsOf(r.Cluster).Leader {
+		return
+	}
+	leader := r.awaitLeader(ctx, "")
+	if !slices.Contains(r.movable, leader) {
+		return
+	}
+	if err := r.send(ctx, 0, leader, change{membership.Remove, leader}); ResultOf(err) != membership.Refused {
+		r.awaitLeader(ctx, leader)
+		r.roundError = r.holdIfStuck(ctx)
+	}
+}
+
+// attack plays the first scenarios, as far as the fault that began at the given time leaves room for them,
+// restarts the leader with changed members, and plays one episode of role changes.
+func (r *reconfiguration) attack(ctx context.Context, begun time.Time) error {
+	for _, s := range firstRaces {
+		if r.violation != nil || time.Since(begun)+2*r.failover > Patience/2 {
+			break
+		}
+		if err := r.round(ctx, s); err != nil {
+			return err
+		}
+	}
+	if err := r.changeVoters(ctx); err != nil {
+		return err
+	}
+	if err := r.restartLeader(ctx); err != nil {
+		return err
+	}
+	// A system in which each addition needs a new process gets its episodes only from change-roles.
+	if r.violation != nil || r.stopsWhenRemoved() || !liveness.CanTest(r.scene) || time.Since(begun) > Patience/3 {
+		return nil
+	}
+	return r.playEpisode(ctx)
+}
+
+var errOtherVoters = errors.New("the nodes are")
+
+// checkInitial returns an error unless exactly the running nodes are voters.
+func (r *reconfiguration) checkInitial(ctx context.Context) error {
+	r.leaderLists = false
+	listing, err := r.currentMembers(ctx)
+	if err != nil && r.onlyLeaderLists(ctx, r.scene) {
+		r.leaderLists = true
+		listing, err = r.currentMembers(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	if !listing.Listed.Equal(membership.Config{Voters: r.original}) {
+		return fmt.Errorf("%s lists %s, but %w %v", listing.Node, listing.Listed, errOtherVoters, r.original)
+	}
+	r.history.Initial, r.config, r.settled = *listing.Listed, *listing.Listed, true
+	return nil
+}
+
+// chooseMovable picks the members that may be removed, and prepares the spare nodes that may be added. At least two
+// members are never touched. If removed nodes stop for good, the untouched members are a majority of every possible
+// configuration, so that no sequence of requests can cost the cluster its quorum permanently.
+func (r *reconfiguration) chooseMovable(ctx context.Context) error {
+	n, rng := len(r.original), r.scene.Rand
+	members, spares := min(3, n-2), 1
+	if r.stopsWhenRemoved() {
+		members = min(1, n-3)
+	}
+	if _, bounded := r.Cluster.(cluster.Bounded); !bounded && members <= 1 && n == 3 {
+		spares = 2
+	}
+	r.movable = nemesis.Shuffled(nemesis.Without(r.original, r.scene.Leader), rng)[:members]
+	if !r.stopsWhenRemoved() && (rng.IntN(2) == 0 || members > 1) {
+		r.movable[0] = r.scene.Leader
+	}
+	var started []cluster.Node
+	for range spares {
+		spare, err := r.prepareSpare(ctx)
+		if err != nil {
+			return fmt.Errorf("start a spare node: %w", err)
+		}
+		r.movable = append(r.movable, spare.ID)
+		started = append(started, spare)
+	}
+	return r.awaitJoinable(ctx, started)
+}
+
+// prepareSpare starts a new node, or only reserves it if its start depends on its membership.
+func (r *reconfiguration) prepareSpare(ctx context.Context) (cluster.Node, error) {
+	if !r.software.AddedFirst() && !r.features.JoinsOnStart {
+		return r.grower.Add(ctx, "")
+	}
+	spare, err := cluster.Reserve(ctx, r.grower)
+	if err == nil {
+		r.offline[spare.ID] = spare
+	}
+	return spare, err
+}
+
+// awaitJoinable waits until spare nodes, which start up side by side, can be added.
+func (r *reconfiguration) awaitJoinable(ctx context.Context, spares []cluster.Node) error {
+	waiter, waits := r.software.(JoinWaiter)
+	if !waits {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, nemesis.StartTime)
+	defer cancel()
+	for _, spare := range spares {
+		if err := waiter.AwaitJoinable(ctx, spare); err != nil {
+			return fmt.Errorf("wait for the spare node %s: %w", spare.ID, err)
+		}
+	}
+	return nil
+}
+
+// unproven returns the conditions that the fault has yet to meet before it counts as installed.
+func (r *reconfiguration) unproven() error {
+	switch stats := r.history.Stats(); {
+	case stats.OK == r.acknowledged:
+		return fmt.Errorf("no membership change was acknowledged; the last error was: %w",
+			cmp.Or(r.lastError, errors.New("no change could be sent")))
+	case stats.Overlapping == 0:
+		return errors.New("no two membership changes overlapped")
+	case stats.Interrupted == 0:
+		return errors.New("the leader never failed while a membership change was in flight")
+	}
+	return nil
+}
+
+// outcome returns the evidence, with the part of the history that the installation event does not hold.
+func (r *reconfiguration) outcome(result nemesis.Result) nemesis.Outcome {
+	part := r.history
+	part.Requests = slices.Clone(part.Requests[r.reportedRequests:])
+	part.Failures = slices.Clone(part.Failures[r.reportedFailures:])
+	part.Disagreements = r.differing.take()
+	return nemesis.Outcome{Result: result, Targets: r.movable, Membership: &part,
+		Members: &cluster.Members{Voters: r.config.Voters, Learners: r.config.Learners}}
+}
+
+// report returns the outcome of the injection.
+func (r *reconfiguration) report() nemesis.Outcome {
+	outcome := r.outcome(nemesis.ResultInstalled)
+	r.reportedRequests, r.reportedFailures = len(r.history.Requests), len(r.history.Failures)
+	return outcome
+}
+
+// Rest implements Periodic.
+func (r *reconfiguration) Rest() time.Duration {
+	if r.violation != nil || r.stuck {
+		return -1
+	}
+	return nemesis.DrawTime(r.scene.Rand, 50*time.Millisecond, 400*time.Millisecond)
+}
+
+// Violation returns the violation that the fault has found in its own requests so far, or nil.
+func (r *reconfiguration) Violation() error {
+	if errors.As(r.violation, new(*membership.Violation)) {
+		return r.violation
+	}
+	return nil
+}
+
+// Act implements Periodic. If a round fails, the next round or Heal repairs the cluster, and Heal reports the
+// failure.
+func (r *reconfiguration) Act(ctx context.Context) {
+	var err error
+	if r.name == ChangeRoles {
+		err = r.playEpisode(ctx)
+	} else {
+		err = r.round(ctx, r.nextScenario())
+	}
+	if r.roundError == nil && ctx.Err() == nil {
+		r.roundError = err
+	}
+}
+
+// recoverCluster heals the leader failure, waits until the members are known, and starts and stops nodes to match.
+func (r *reconfiguration) recoverCluster(ctx context.Context) error {
+	if err := r.announceMove(ctx); err != nil {
+		return err
+	}
+	if err := r.endFailure(ctx); err != nil {
+		return err
+	}
+	// The runner restarts no node while this fault acts. It still reports the exit, and a node that cannot start.
+	for _, id := range nemesis.Without(nemesis.IDs(r.Cluster), r.movable...) {
+		if err := r.Revive(ctx, id); err != nil {
+			return fmt.Errorf("restart %s: %w", id, err)
+		}
+	}
+	if err := r.settle(ctx); err != nil {
+		return err
+	}
+	for _, id := range r.movable {
+		if err := r.matchProcess(ctx, id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// matchProcess wipes a node that was removed and cannot rejoin with its data, and starts a node that was added before
+// its first start.
+func (r *reconfiguration) matchProcess(ctx context.Context, id string) error {
+	member := r.config.Contains(id)
+	if node, running := r.runningNode(id); running && r.stopsWhenRemoved() && r.removeSent[id] && !member {
+		if err := Dismiss(ctx, r.Executor, id, r.Cluster.(cluster.Killer).Kill, true); err != nil {
+			return fmt.Errorf("stop the removed node %s: %w", id, err)
+		}
+		r.offline[id] = cluster.Node{ID: id, Address: node.Address, Wiped: node.Wiped + 1}
+		delete(r.removeSent, id)
+	}
+	if member && !r.mayStillChange() {
+		delete(r.removeSent, id)
+		forbidExit(r.Cluster, id)
+	}
+	if _, running := r.runningNode(id); running && member && !r.removeSent[id] {
+		if err := r.Revive(ctx, id); err != nil {
+			return fmt.Errorf("restart %s: %w", id, err)
+		}
+	}
+	if _, offline := r.offline[id]; !offline || r.features.JoinsOnStart {
+		return nil
+	}
+	if !r.software.AddedFirst() {
+		return r.start(ctx, id)
+	}
+	// Such a node is told who its peers are, and may refuse to start if the members differ from that.
+	others := nemesis.Without(slices.Concat(r.config.Voters, r.config.Learners), id)
+	if !member || r.mayStillChange() || !(membership.Config{Voters: others}).Equal(
+		membership.Config{Voters: nemesis.IDs(r.Cluster)}) {
+		return nil
+	}
+	if err := r.start(ctx, id); err != nil {
+		return err
+	}
+	return r.scene.AwaitResponse(ctx, id)
+}
+
+// start starts an offline node with an empty disk.
+func (r *reconfiguration) start(ctx context.Context, id string) error {
+	if _, err := r.grower.Add(cluster.WithoutAdmission(ctx), id); err != nil {
+		return fmt.Errorf("start %s: %w", id, err)
+	}
+	delete(r.offline, id)
+	return nil
+}
+
+// join starts a node that adds itself to the cluster.
+func (r *reconfiguration) join(ctx context.Context, id string) error {
+	request := membership.Request{Op: membership.Join, Member: id, Node: id, Invoke: r.now(), Result: membership.Unknown}
+	err := r.start(ctx, id)
+	request.Return, request.Error = r.now(), nemesis.ErrorText(err)
+	r.record(request)
+	return err
+}
+
+// Heal implements Installed. It restores the original members and stops the spare nodes.
+func (r *reconfiguration) Heal(ctx context.Context) nemesis.Outcome {
+	if discard.Raised(ctx) {
+		return r.outcome(nemesis.ResultHealed).Unless(errors.New("the cluster is about to be removed"))
+	}
+	bound := restoreRetryTime
+	if !r.restoring {
+		r.restoring, bound = true, min(restoreTime+2*r.failover, Patience)
+	}
+	ctx, cancel := discard.WithTimeout(context.WithoutCancel(ctx), bound)
+	defer cancel()
+	err := r.untilStalled(ctx, r.restoreStep)
+	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		r.listAtEveryVoter(context.WithoutCancel(ctx))
+	}
+	outcome := r.outcome(nemesis.ResultHealed)
+	if r.roundError != nil && !errors.Is(r.roundError, liveness.ErrMissed) {
+		outcome.Notes = []string{fmt.Sprintf("A race of %s did not complete: %s.", r.name, nemesis.SummarizeError(r.roundError))}
+	}
+	outcome.LaggingLearners = r.laggingLearners
+	if err == nil {
+		outcome.Processes, err = r.InState(ctx, r.original, "running")
+	}
+	if err != nil {
+		err = fmt.Errorf("the original members could not be restored: %w", err)
+	}
+	return outcome.Unless(err)
+}
+
+// listAtEveryVoter records a linearizable listing from each running voter. If the members cannot be restored because
+// the nodes have diverged, these listings turn a harness error into a violation.
+func (r *reconfiguration) listAtEveryVoter(ctx context.Context) {
+	if !r.features.LinearizableList {
+		return
+	}
+	var group sync.WaitGroup
+	for _, node := range r.runningVoters() {
+		group.Go(func() {
+			if listing, err := r.list(ctx, node); err == nil {
+				r.record(listing)
+			}
+		})
+	}
+	group.Wait()
+}
+
+// restoreStep makes one change toward the original members. It returns nil once nothing is left to do.
+func (r *reconfiguration) restoreStep(ctx context.Context) error {
+	if wait := time.Until(r.pendingUntil); r.settled && r.nextChangeToward(r.original) == (change{}) && wait > 0 {
+		nemesis.Pause(ctx, wait)
+	}
+	final := !r.mayStillChange()
+	if err := r.recoverCluster(ctx); err != nil {
+		return err
+	}
+	switch c := r.nextChangeToward(r.original); {
+	case c.op == membership.Join:
+		return cmp.Or(r.join(ctx, c.member), fmt.Errorf("%s has not joined yet", c.member))
+	case c.op != "":
+		return cmp.Or(r.sendToVoters(ctx, c), fmt.Errorf("%s %s was acknowledged, but is not listed yet", c.op, c.member))
+	case !final:
+		return errors.New("a request with an unknown outcome may still take effect")
+	}
+	for _, id := range r.movable {
+		_, running := r.runningNode(id)
+		var err error
+		switch {
+		case running && r.features.JoinsOnStart && !r.config.Contains(id):
+			err = fmt.Errorf("%s was started, but has not joined", id)
+		case slices.Contains(r.original, id):
+			_, err = r.scene.Status(ctx, id)
+		case running:
+			err = Dismiss(ctx, r.Executor, id, r.Cluster.(cluster.Killer).Kill, true)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if !r.config.Equal(membership.Config{Voters: r.original}) {
+		return fmt.Errorf("the cluster has %s", r.config)
+	}
+	return nil
+}
+
+// sendToVoters sends a change to the running voters in turn, starting with the leader, for as long as it is refused.
+// After an unknown outcome it returns, because a listing may show that the change need not be repeated. That node then
+// comes last, so that the next call continues with the others.
+func (r *reconfiguration) sendToVoters(ctx context.Context, c change) error {
+	candidates := nemesis.Shuffled(r.runningVoters(), r.scene.Rand)
+	if leaders := nemesis.Without(r.scene.View.Leaders(ctx), r.nonMembers()...); len(leaders) > 0 {
+		leader := leaders[len(leaders)-1]
+		candidates = append([]string{leader}, nemesis.Without(candidates, leader)...)
+	}
+	err := fmt.Errorf("no voter is running that could be asked to %s %s", c.op, c.member)
+	for _, node := range r.turns.Order(candidates) {
+		if state, unknown := r.Process(ctx, node); unknown == nil && state.State != "running" {
+			continue
+		}
+		if err = r.send(ctx, 0, node, c); ResultOf(err) != membership.Refused {
+			r.turns.Record(node, err)
+			break
+		}
+	}
+	return err
+}
+
+// nextChangeToward returns the next request that leads to the given voters, or the zero change. Other members that
+// never started are removed first, because they count against the quorum.
+func (r *reconfiguration) nextChangeToward(voters []string) change {
+	var spares []string
+	for _, id := range nemesis.Without(slices.Concat(r.config.Voters, r.config.Learners), voters...) {
+		if _, offline := r.offline[id]; offline {
+			return change{membership.Remove, id}
+		}
+		spares = append(spares, id)
+	}
+	for _, id := range nemesis.Without(voters, r.config.Voters...) {
+		_, offline := r.offline[id]
+		switch {
+		case r.config.Contains(id) && !offline && r.features.Learners:
+			return change{membership.Promote, id}
+		case r.config.Contains(id) && offline:
+		case !r.features.JoinsOnStart:
+			return change{membership.Add, id}
+		case offline:
+			return change{membership.Join, id}
+		}
+	}
+	for _, id := range voters {
+		if _, offline := r.offline[id]; offline {
+			return change{} // it starts as soon as no request is pending, and the spares must stay until then
+		}
+	}
+	if len(spares) > 0 {
+		return change{membership.Remove, spares[0]}
+	}
+	return change{}
+}

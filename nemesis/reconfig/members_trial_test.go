@@ -1,0 +1,208 @@
+package reconfig_test
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/cluster"
+	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/reconfig"
+	"coup/systems"
+)
+
+// A learningStore is a memberStore whose system declares nothing about removed nodes.
+type learningStore struct {
+	*memberStore
+	system *learningSystem
+	closed func(node string) bool // such a node does not respond; may be nil
+	exited func(node string) bool // such a node has exited, even if it was restarted since; may be nil
+}
+
+type learningSystem struct {
+	*systems.Server
+	result atomic.Pointer[reconfig.RemovalResult]
+}
+
+func (s learningStore) Software() cluster.Software { return s.system }
+
+func (s learningStore) Ask(ctx context.Context, node string) (nemesis.Standing, error) {
+	if s.closed != nil && s.closed(node) {
+		return nemesis.Standing{}, errors.New("the engine is closed")
+	}
+	return s.memberStore.Ask(ctx, node)
+}
+
+func (s learningStore) ExpectedDeath(node string) *cluster.Death {
+	if s.exited == nil || !s.exited(node) {
+		return nil
+	}
+	return &cluster.Death{Node: node}
+}
+
+func (s *learningSystem) RemovalUnknown() bool                  { return s.result.Load() == nil }
+func (s *learningSystem) LearnRemoval(r reconfig.RemovalResult) { s.result.CompareAndSwap(nil, &r) }
+
+func (s *learningSystem) LearnedRemoval() reconfig.RemovalResult {
+	return *cmp.Or(s.result.Load(), new(reconfig.RemovalResult))
+}
+
+func (s *learningSystem) Farewell() string {
+	if s.LearnedRemoval().Stops {
+		return cluster.AnyExit
+	}
+	return ""
+}
+
+// tryMembership returns the steps of a thorough trial, which must leave the cluster as it was.
+func tryMembership(t *testing.T, c interface {
+	cluster.Cluster
+	nemesis.View
+}, s *memberStore) (steps []reconfig.TrialStep) {
+	require.NoError(t, reconfig.TryMembership(t.Context(), c, c, true, func(step reconfig.TrialStep) {
+		steps = append(steps, step)
+	}))
+	require.Equal(t, s.initial, s.members)
+	require.Len(t, c.Nodes(), len(s.initial))
+	return steps
+}
+
+func TestATrialPassesEachStyleOfMembership(t *testing.T) {
+	for style := range memberStyles {
+		synctest.Test(t, func(t *testing.T) {
+			s := newMemberStore(t, 3, style, "", 1)
+			steps := tryMembership(t, s, s)
+			for _, step := range steps {
+				require.Empty(t, step.Remedy, "%s: %v", style, step)
+			}
+			require.Equal(t, "rejoin", steps[len(steps)-1].Name, style)
+		})
+	}
+}
+
+func TestATrialNamesWhatToChange(t *testing.T) {
+	refuse := func(context.Context, cluster.Node, cluster.Node) error { return systems.Failed(errors.New("no")) }
+	for remedy, plant := range map[string]func(*memberStore){
+		"client's add-learner":    func(s *memberStore) { s.server.Membership.AddLearner = refuse },
+		"client's promote-member": func(s *memberStore) { s.server.Membership.Promote = refuse },
+		"each voter's ID": func(s *memberStore) {
+			s.server.Membership.List = func(context.Context, cluster.Node) ([]string, []string, error) {
+				return []string{"1"}, nil, nil
+			}
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newMemberStore(t, 3, "linearizable", "", 1)
+			plant(s)
+			steps := tryMembership(t, s, s)
+			require.Contains(t, steps[len(steps)-1].Remedy, remedy)
+		})
+	}
+}
+
+func TestATrialLearnsWhatARemovedNodeDoes(t *testing.T) {
+	readd, _ := catalogue.Find("readd")
+	for _, test := range []struct {
+		removed, added string // what the node does when it is removed, and when it is added again
+		stops          bool
+		failure        string
+	}{
+		{"runs", "rejoins", false, ""},
+		{"closes", "rejoins", false, ""},
+		{"exits", "", true, ""},
+		{"closes", "closes", true, ""},
+		{"runs", "is ignored", true, "did not rejoin with its data"},
+		{"runs", "closes", true, "did not rejoin with its data"},
+		{"runs", "exits", true, "(it exited)"},
+		{"closes", "is ignored", true, "did not rejoin with its data"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newMemberStore(t, 3, "stale", "", 1)
+			s.listingLag = 0
+			var behaviors sync.Map // by node, once it has been removed
+			behave := func(ctx context.Context, node, behavior string) {
+				if previous, _ := behaviors.Swap(node, behavior); behavior == "exits" && previous != behavior {
+					require.NoError(t, s.Kill(ctx, node))
+				}
+			}
+			does := func(behavior string) func(string) bool {
+				return func(node string) bool { latest, _ := behaviors.Load(node); return latest == behavior }
+			}
+			c := learningStore{s, &learningSystem{Server: s.server}, does("closes"), does("exits")}
+			add, remove := s.server.Membership.Add, s.server.Membership.Remove
+			s.server.Membership.Remove = func(ctx context.Context, at, member cluster.Node) error {
+				if _, again := behaviors.Load(member.ID); !again {
+					defer behave(ctx, member.ID, test.removed)
+				}
+				return remove(ctx, at, member)
+			}
+			s.server.Membership.Add = func(ctx context.Context, at, member cluster.Node) error {
+				if _, again := behaviors.Load(member.ID); again {
+					if behave(ctx, member.ID, test.added); test.added == "is ignored" {
+						return nil
+					}
+				}
+				return add(ctx, at, member)
+			}
+			require.True(t, catalogue.NeedsTrial(c, []nemesis.Fault{readd}))
+			steps := tryMembership(t, c, s)
+			require.False(t, slices.ContainsFunc(steps, func(s reconfig.TrialStep) bool { return s.Remedy != "" }), steps)
+			require.False(t, c.system.RemovalUnknown())
+			require.Equal(t, test.stops, reconfig.RuledOut(readd, c), test)
+			failure := reconfig.LearnedRemoval(c).FailedRejoin
+			require.Equal(t, test.failure == "", failure == "", "%v: %s", test, failure)
+			require.Contains(t, failure, test.failure, test)
+		})
+	}
+}
+
+func TestATrialAcceptsWhatAnotherClusterLearnsMeanwhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 3, "stale", "", 1)
+		s.listingLag = 0
+		var removed sync.Map
+		c := learningStore{memberStore: s, system: &learningSystem{Server: s.server}}
+		c.closed = func(node string) bool { _, closed := removed.Load(node); return closed }
+		add, remove := s.server.Membership.Add, s.server.Membership.Remove
+		s.server.Membership.Remove = func(ctx context.Context, at, member cluster.Node) error {
+			removed.Store(member.ID, true)
+			return remove(ctx, at, member)
+		}
+		s.server.Membership.Add = func(ctx context.Context, at, member cluster.Node) error {
+			if c.closed(member.ID) {
+				c.system.LearnRemoval(reconfig.RemovalResult{Stops: true})
+			}
+			return add(ctx, at, member)
+		}
+		steps := tryMembership(t, c, s)
+		require.Empty(t, steps[len(steps)-1].Remedy)
+	})
+}
+
+func TestMembersAreReconfiguredIfOnlyTheLeaderListsThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 3, "stale", "", 1)
+		s.listingLag = 0
+		s.server.Membership.List = func(ctx context.Context, at cluster.Node) ([]string, []string, error) {
+			if !slices.Contains(s.Leaders(ctx), at.ID) {
+				return nil, nil, systems.Failed(errors.New("not leader"))
+			}
+			return s.list(ctx, at)
+		}
+		fault, _ := catalogue.Find(reconfig.ConcurrentReconfig)
+		installed, outcome := fault.Install(t.Context(), s, s, rand.New(rand.NewPCG(1, 1)))
+		require.Equal(t, nemesis.ResultInstalled, outcome.Result, outcome.Reason)
+		healed := installed.Heal(t.Context())
+		require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
+		require.NoError(t, outcome.Membership.Append(healed.Membership).Check())
+	})
+}

@@ -1,0 +1,50 @@
+// Package reconfig changes and restores the members of a cluster: one at a time, in races between admin clients, and in
+// episodes that change roles. It records each request for the membership checker.
+package reconfig
+
+import (
+	"context"
+	"time"
+
+	"coup/cluster"
+	"coup/nemesis"
+)
+
+// ConcurrentReconfig is the name of the fault that sends conflicting membership changes while the leader fails.
+// [installReconfiguration] injects it, and chooses the races.
+const ConcurrentReconfig = "concurrent-reconfig"
+
+// Concurrent is the fault [ConcurrentReconfig].
+var Concurrent = nemesis.Fault{
+	Name:    ConcurrentReconfig,
+	Summary: "send conflicting membership changes to several nodes at once, and kill, pause or partition the leader",
+	Details: "Two or three admin clients add, promote and remove members at once. coup checks the requests and " +
+		"the member listings as one linearizable object: an acknowledged change is never lost, and a refused change " +
+		"never takes effect.",
+	Proof: "the cluster served with only a majority of changed voters; changes overlapped, one was acknowledged, and " +
+		"the leader failed while one was in flight; after healing, the original members are listed and no other node runs",
+	Affects: nemesis.SomeTargets, Races: true,
+	Class: nemesis.ClassMembership, Groups: []string{"membership"}, Minimum: 3, RealNodes: true,
+	Systems: "any system with a membership API",
+	Uses: []nemesis.Ability{nemesis.ToGrow, toReconfigure, nemesis.ToKill, nemesis.ToCut, nemesis.ToFreeze,
+		nemesis.RoomForOne},
+	Takes: nemesis.ClaimEverything, Patience: Patience,
+	Strategy: "reconfiguration",
+	Do:       installReconfiguration,
+}
+
+func toReconfigure(c cluster.Cluster) error {
+	if API(c) == nil {
+		return ErrNoMembershipAPI
+	}
+	return nil
+}
+
+// Patience is the Patience of the faults that prove a membership change by its effect.
+const Patience = 2 * time.Minute
+
+// A JoinWaiter is software whose new nodes must not be added as soon as they have started.
+type JoinWaiter interface {
+	// AwaitJoinable waits until a node that was started in order to join can be added.
+	AwaitJoinable(ctx context.Context, node cluster.Node) error
+}

@@ -1,0 +1,159 @@
+package reconfig_test
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"coup/cluster"
+	"coup/history/membership"
+	"coup/internal/judge/proof"
+	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
+)
+
+// A watchedStore is a memberStore that a script can observe. Clients write at every node that the leader reaches.
+type watchedStore struct {
+	*memberStore
+	began  time.Time
+	writes int
+}
+
+func (s *watchedStore) Watch() nemesis.Watch {
+	w, leaders := nemesis.Watch{Now: time.Since(s.began)}, s.Leaders(s.t.Context())
+	nodes := nemesis.IDs(s)
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	for _, id := range nodes {
+		n := nemesis.WatchedNode{ID: id, Asked: w.Now, Responded: true, Role: "candidate"}
+		if leaders != nil && !s.Cuts[cluster.Link{From: leaders[0], To: id}] && s.Processes[id].State == "running" {
+			s.writes++
+			n.Role, n.Leader, n.Wrote, n.Served = nemesis.RoleFollower, leaders[0], w.Now, w.Now
+		}
+		if slices.Contains(leaders, id) {
+			n.Role = nemesis.RoleLeader
+		}
+		w.Nodes = append(w.Nodes, n)
+	}
+	w.Writes = s.writes
+	return w
+}
+
+// combine plays a script to its end, and returns its events and the violation that it has found by itself.
+func (s *memberStore) combine(text string, seed uint64) (events []nemesis.Event, violation error) {
+	faults, err := catalogue.Parse("script=" + text)
+	require.NoError(s.t, err)
+	view := &watchedStore{memberStore: s, began: time.Now()}
+	active, installed := faults[0].Install(s.t.Context(), s, view, rand.New(rand.NewPCG(seed, 1)))
+	require.NotNil(s.t, active, installed.Reason)
+	for periodic := active.(nemesis.Periodic); periodic.Rest() >= 0; periodic.Act(s.t.Context()) {
+		time.Sleep(periodic.Rest())
+	}
+	return []nemesis.Event{
+		{ID: 1, Fault: player.ScriptFault, Phase: nemesis.Install, Outcome: installed},
+		{ID: 1, Fault: player.ScriptFault, Phase: nemesis.Heal, Outcome: active.Heal(s.t.Context()),
+			End: time.Since(view.began)},
+	}, active.(interface{ Violation() error }).Violation()
+}
+
+// removalAndRestart lets a node restart while another is removed.
+const removalAndRestart = "choose follower as victim; remove follower; wait 500ms; crash victim; start victim; wait 1s"
+
+func TestAScriptRemovesAMemberAndAddsItAgain(t *testing.T) {
+	for _, set := range []string{removalAndRestart, removalAndRestart + "; isolate all; wait 2s",
+		"isolate follower; " + removalAndRestart, "remove leader as old; after 1s: add old"} {
+		for seed := range uint64(12) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newMemberStore(t, 4+int(seed%3), "linearizable", "", seed)
+				events, violation := s.combine(set, seed)
+				healed := events[1].Outcome
+				require.NoError(t, violation)
+				require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
+				removal := removalIn(healed)
+				require.Equal(t, nemesis.ResultInstalled, removal.Install.Result, "%s, seed %d", set, seed)
+				require.NoError(t, healed.Membership.Check())
+				require.ElementsMatch(t, nemesis.IDs(s), slices.Collect(maps.Keys(s.members)))
+				require.True(t, s.Whole())
+
+				run := proof.Run{Members: nemesis.IDs(s)}
+				require.Empty(t, proof.Examine(events, run))
+				removal.Install.Members.Voters = run.Members
+				require.NotEmpty(t, proof.Examine(events, run), "the member is still listed")
+			})
+		}
+	}
+}
+
+func removalIn(healed nemesis.Outcome) nemesis.ScriptAction {
+	all := healed.Combination.Actions
+	return all[slices.IndexFunc(all, func(a nemesis.ScriptAction) bool { return a.Name == nemesis.RemoveMember })]
+}
+
+func TestAScriptFindsMembersThatARestartBringsBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 5, "linearizable", "takes the members from its flags", 1)
+		events, violation := s.combine(removalAndRestart, 1)
+		require.ErrorAs(t, violation, new(*membership.Violation))
+		require.ErrorAs(t, events[1].Membership.Check(), new(*membership.Violation))
+	})
+}
+
+// Catches a harness error for a system that never finishes the addition.
+func TestAScriptRecordsTheAdditionsThatNeverFinish(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 5, "stale", "", 1)
+		s.listingLag = 0
+		s.server.Membership.Add = func(context.Context, cluster.Node, cluster.Node) error { return errors.New("timeout") }
+		events, _ := s.combine(removalAndRestart, 1)
+		require.Equal(t, nemesis.ResultNotHealed, events[1].Result)
+		require.Greater(t, len(events[1].Membership.Requests), 1)
+		for _, r := range events[1].Membership.Requests {
+			require.Equal(t, membership.Add, r.Op)
+			require.Equal(t, membership.Unknown, r.Result)
+		}
+	})
+}
+
+func TestARefusedRemovalTestsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		events, _ := newMemberStore(t, 5, "linearizable", "fails", 1).combine(removalAndRestart, 1)
+		require.Equal(t, nemesis.ResultHealed, events[1].Result, events[1].Reason)
+		require.Contains(t, events[1].Untested, "which the leader refused")
+	})
+}
+
+func TestARefusedRemovalThatTakesEffectIsFoundAndUndone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 5, "linearizable", "refuses what it does", 1)
+		_, violation := s.combine(removalAndRestart, 1)
+		require.ErrorAs(t, violation, new(*membership.Violation))
+		require.Len(t, s.members, 5)
+	})
+}
+
+func TestAScriptWaitsForAListingThatLags(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 5, "stale", "", 1)
+		s.listingLag = time.Second
+		events, _ := s.combine(removalAndRestart, 1)
+		require.Equal(t, nemesis.ResultHealed, events[1].Result, events[1].Reason)
+		require.Equal(t, nemesis.ResultInstalled, removalIn(events[1].Outcome).Install.Result)
+	})
+}
+
+func TestOnlyMembersThatCanRejoinAreRemovedByAScript(t *testing.T) {
+	faults, err := catalogue.Parse("script=remove follower")
+	require.NoError(t, err)
+	for style := range memberStyles {
+		err := faults[0].Check(newMemberStore(t, 3, style, "", 1))
+		require.Equal(t, style == "linearizable" || style == "stale" || style == "joint", err == nil, style)
+	}
+}

@@ -3,7 +3,9 @@ package gossip
 import (
 	"fmt"
 	"net"
+	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -95,14 +97,31 @@ func TestConfigurationComesFirst(t *testing.T) {
 }
 
 // freePort returns a port that is currently unused for both TCP and UDP.
+// The tests use ports below those that the kernel hands out, so that no other socket takes one before its node starts.
+const firstPort, portCount = 10_000, 20_000
+
+// portsTried makes each port differ from the earlier ones.
+var portsTried atomic.Int64
+
 func freePort(t *testing.T) int {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
+	for range 100 {
+		port := firstPort + (100*os.Getpid()+int(portsTried.Add(1)))%portCount
+		if isFree(fmt.Sprintf("127.0.0.1:%d", port)) {
+			return port
+		}
+	}
+	require.FailNow(t, "no port is free")
+	return 0
+}
+
+func isFree(address string) bool {
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		return false
+	}
 	defer l.Close()
-	p, err := net.ListenPacket("udp", l.Addr().String())
-	require.NoError(t, err)
-	defer p.Close()
-	return l.Addr().(*net.TCPAddr).Port
+	p, err := net.ListenPacket("udp", address)
+	return err == nil && p.Close() == nil
 }
 
 func start(t *testing.T, id raft.NodeID, port int, seeds map[raft.NodeID][]string, key ...byte) *Gossip {

@@ -156,7 +156,7 @@ func (p *Plan) fitFaults(r Request) (err error) {
 	p.skip(r.Selection, p.Options.Excludes) // Validate rejects such a fault if it was named
 	p.Options.Named = nil
 	for _, f := range p.Faults {
-		if r.Selection.Named(f) {
+		if r.Selection.Named(f) && !cluster.IsSequential(r.Cluster) {
 			p.Options.Named = append(p.Options.Named, f.Name)
 		}
 	}

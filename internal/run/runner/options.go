@@ -68,7 +68,8 @@ type Options struct {
 	Bursts bool `json:"bursts,omitempty"`
 	// FullRate replaces Rate while a fault asks for load, if clients work lightly otherwise. 0 means Rate.
 	FullRate float64 `json:"full_rate,omitempty"`
-	// Named holds the Faults that the user has named, as opposed to those that a group has selected.
+	// Named holds the Faults that the user has named, as opposed to those that a group has selected. It is empty
+	// in the simulator, where no trial can rule out a fault.
 	Named []string `json:"named,omitempty"`
 	// Required names the faults that an adaptive run must test. It injects the other Faults as time allows.
 	Required []string `json:"required,omitempty"`

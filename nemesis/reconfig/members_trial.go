@@ -16,8 +16,8 @@ import (
 	"coup/nemesis/witness"
 )
 
-// This file has the trial of a membership API. Without any fault, it adds a spare node, removes it and adds it again,
-// which shows whether the adapter works, and what a removed node does.
+// This file has the trial of a membership API. It adds a spare node, removes it and adds it again, which shows whether
+// the adapter works, and what a removed node does.
 
 const (
 	// trialTime bounds each step of a trial once the nodes respond, in addition to two failovers.
@@ -93,6 +93,8 @@ type trial struct {
 	started bool
 	// discards means that the spare node has stopped working since its removal.
 	discards bool
+	// unhealed is set if a partition of the trial may still be active.
+	unhealed error
 }
 
 // TryMembership reports each step of a trial, and stops at the first that fails. thorough includes the optional
@@ -113,6 +115,9 @@ func TryMembership(ctx context.Context, c cluster.Cluster, view nemesis.View, th
 	asLearner := thorough && t.features.Learners
 	works := t.tryStart(ctx) && (!asLearner || t.tryAdding(ctx, membership.AddLearner)) && t.tryVoter(ctx) &&
 		(!thorough || t.tryRoles(ctx)) && t.tryRemoval(ctx)
+	if t.unhealed != nil {
+		return t.unhealed
+	}
 	if _, running := t.runningNode(t.spare); running && (!works || t.discards) {
 		if err := t.discardSpare(ctx); err != nil {
 			return err
@@ -272,7 +277,30 @@ func (t *trial) tryVoter(ctx context.Context) bool {
 	if slices.Contains(t.config.Voters, t.spare) || t.lastError == nil && !t.settled {
 		remedy = "make membership.join start a node that listens for its peers, and forms no cluster of its own"
 	}
+	if err != nil && t.spareLags(ctx) {
+		remedy += "; or make role report the Raft log index in applied"
+	}
+	if err != nil && t.hasJoinedByItself(ctx) {
+		err = errors.New(t.spare + " became a member before coup had added it")
+		remedy = "omit add-member and add-learner from the client, and set membership.removed_log"
+	}
 	return t.step(name, t.spare+" is a voter", err, remedy)
+}
+
+// spareLags reports whether the spare node has applied some entries, but not all.
+func (t *trial) spareLags(ctx context.Context) bool {
+	status, err := t.scene.Status(ctx, t.spare)
+	return err == nil && status.Applied > 0 && status.Applied < t.scene.Committed(ctx)
+}
+
+// hasJoinedByItself reports whether the spare node is listed, although nobody has asked the client to add it.
+func (t *trial) hasJoinedByItself(ctx context.Context) bool {
+	isChange := func(r membership.Request) bool { return r.Op != membership.List }
+	if t.features.JoinsOnStart || slices.ContainsFunc(t.history.Requests, isChange) {
+		return false
+	}
+	listing, err := t.currentMembers(ctx)
+	return err == nil && listing.Listed.Contains(t.spare)
 }
 
 // tryRoles sends the optional requests that change the role of a voter.
@@ -332,12 +360,12 @@ func (t *trial) observeRemoval(ctx context.Context) (result RemovalResult, detai
 	if _, exited := t.spareExit(); exited {
 		return RemovalResult{Stops: true}, t.spare + " exited when it was removed"
 	}
-	err := t.makeVoter(ctx)
+	detail, err := t.rejoin(ctx, "its data")
 	if _, exited := t.spareExit(); exited {
 		err = errors.New("it exited")
 	}
 	if err == nil {
-		return RemovalResult{}, t.spare + " has rejoined with its data"
+		return RemovalResult{}, detail
 	}
 	if silent && !t.spareResponds(ctx) {
 		return RemovalResult{Stops: true}, t.spare + " closed when it was removed"
@@ -368,10 +396,11 @@ func (t *trial) checkFarewell() bool {
 func (t *trial) tryRejoining(ctx context.Context) bool {
 	t.started = false
 	err := t.recoverCluster(ctx)
+	var detail string
 	if t.allowExit(t.spare); err == nil {
-		err = t.makeVoter(ctx)
+		detail, err = t.rejoin(ctx, "an empty disk")
 	}
-	return t.step("rejoin", t.spare+" has rejoined with an empty disk", err,
+	return t.step("rejoin", detail, err,
 		"make the client's add-member accept a former member; its field wiped can give the node a new identity")
 }
 

@@ -165,6 +165,66 @@ func TestATrialLearnsWhatARemovedNodeDoes(t *testing.T) {
 	}
 }
 
+// A zombieStore has terms but no log index. Its removed nodes respond, but may never vote again.
+type zombieStore struct {
+	learningStore
+	votes bool
+}
+
+func (s zombieStore) Ask(ctx context.Context, node string) (nemesis.Standing, error) {
+	status, err := s.memberStore.Ask(ctx, node)
+	return nemesis.Standing{Leader: status.Leader, Term: 1}, err
+}
+
+func (s zombieStore) Leaders(ctx context.Context) []string {
+	s.Mu.Lock()
+	partitioned := len(s.Cuts) > 0
+	s.Mu.Unlock()
+	if partitioned && !s.votes {
+		return []string{"n1"}
+	}
+	return s.memberStore.Leaders(ctx)
+}
+
+func TestARejoinedNodeMustVote(t *testing.T) {
+	for _, nodes := range []int{3, 4, 5} {
+		for _, votes := range []bool{true, false} {
+			synctest.Test(t, func(t *testing.T) {
+				s := newMemberStore(t, nodes, "stale", "", 1)
+				c := zombieStore{learningStore{memberStore: s, system: &learningSystem{Server: s.server}}, votes}
+				steps := tryMembership(t, c, s)
+				want := map[bool]string{true: "has rejoined with its data", false: "it does not vote"}[votes]
+				require.Contains(t, steps[len(steps)-1].Detail, want)
+				require.Equal(t, !votes, reconfig.LearnedRemoval(c).FailedRejoin != "")
+				require.Empty(t, s.Cuts)
+			})
+		}
+	}
+}
+
+// A joiningStore makes each new node a voter, although its client has a request for that.
+type joiningStore struct{ *memberStore }
+
+func (s joiningStore) Add(ctx context.Context, id string) (cluster.Node, error) {
+	node, err := s.memberStore.Add(ctx, id)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.members[node.ID] = true
+	return node, err
+}
+
+func TestATrialRecognizesANodeThatJoinsByItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 3, "stale", "", 1)
+		s.listingLag = 0
+		var last reconfig.TrialStep
+		c := joiningStore{s}
+		_ = reconfig.TryMembership(t.Context(), c, c, true, func(step reconfig.TrialStep) { last = step })
+		require.Equal(t, "n4 became a member before coup had added it", last.Detail)
+		require.Contains(t, last.Remedy, "omit add-member")
+	})
+}
+
 func TestATrialAcceptsWhatAnotherClusterLearnsMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newMemberStore(t, 3, "stale", "", 1)

@@ -2,6 +2,7 @@ package judge
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -69,12 +70,42 @@ func acceptance(doubts []string, inGo bool) string {
 	return fmt.Sprintf("set `accepted_doubts = [%s]` in the system file", strings.Join(quoted, ", "))
 }
 
+var (
+	// listSetting matches the part of a waiver that gives a key of the system file a list of strings.
+	listSetting = regexp.MustCompile("^(.*`\\w+ = \\[)(\".*\")(\\]`.*)$")
+	listItem    = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
+)
+
+// mergeLists returns one waiver for two that set the same key to a list, because a TOML file may have it only once.
+func mergeLists(one, other string) (merged string, ok bool) {
+	a := listSetting.FindStringSubmatch(one)
+	b := listSetting.FindStringSubmatch(other)
+	if a == nil || b == nil || a[1] != b[1] {
+		return one, one == other
+	}
+	items := listItem.FindAllString(a[2], -1)
+	for _, item := range listItem.FindAllString(b[2], -1) {
+		if !slices.Contains(items, item) {
+			items = append(items, item)
+		}
+	}
+	return a[1] + strings.Join(items, ", ") + a[3], true
+}
+
 // Waivers returns the distinct waivers of some reasons.
 func Waivers(reasons []record.Reason) (waivers []string) {
+next:
 	for _, r := range reasons {
-		if r.Waiver != "" && !slices.Contains(waivers, r.Waiver) {
-			waivers = append(waivers, r.Waiver)
+		if r.Waiver == "" {
+			continue
 		}
+		for i, earlier := range waivers {
+			if merged, ok := mergeLists(earlier, r.Waiver); ok {
+				waivers[i] = merged
+				continue next
+			}
+		}
+		waivers = append(waivers, r.Waiver)
 	}
 	return waivers
 }

@@ -47,6 +47,19 @@ func TestADoubtNamesTheLineThatAcceptsIt(t *testing.T) {
 	require.Equal(t, record.Inconclusive, r.Verdict, "an unchecked history cannot be accepted")
 }
 
+func TestWaiversSetEachKeyOnce(t *testing.T) {
+	var reasons []record.Reason
+	for _, waiver := range []string{
+		"add `expected_errors = [\"a, \\\"b\\\"\"]` to the system file", "omit `readd`", "",
+		"add `expected_errors = [\"c\", \"d\"]` to the system file", "omit `readd`",
+		"add `expected_errors = [\"c\"]` to the system file",
+	} {
+		reasons = append(reasons, record.Reason{Waiver: waiver})
+	}
+	require.Equal(t, []string{"add `expected_errors = [\"a, \\\"b\\\"\", \"c\", \"d\"]` to the system file", "omit `readd`"},
+		Waivers(reasons))
+}
+
 func TestDroppedChangesAndLaggingLearnersAreDoubts(t *testing.T) {
 	events := []nemesis.Event{
 		{ID: 1, Fault: "readd", Outcome: nemesis.Outcome{Result: nemesis.ResultSkipped, DroppedChanges: []string{"a", "b"}}},

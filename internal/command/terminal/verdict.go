@@ -265,10 +265,10 @@ func (t *Terminal) reasons(r checker.Report) (all []passage) {
 		weaker = slices.DeleteFunc(weaker, func(r record.Reason) bool { return r.Verdict == record.Inconclusive })
 	}
 	if len(weaker) > 0 {
-		all = append(all, newPassage(t.weakerReasons(weaker), 1, useful))
+		all = append(all, prose(t.weakerReasons(weaker), 1, useful))
 	}
 	if len(doubts) > 0 && r.Verdict != record.Harness {
-		all = append(all, newPassage(t.weakerReasons(doubts), 2, useful))
+		all = append(all, prose(t.weakerReasons(doubts), 2, useful))
 	}
 	return all
 }

@@ -111,6 +111,15 @@ func (r Room) carries(each Usage, running ...Usage) int {
 	return max(0, min(each.fitsCPUs(cpus), each.fitsMemory(budget)))
 }
 
+// without returns the room that is left once a cluster has started, for which there was room.
+func (r Room) without(u Usage) Room {
+	r.Idle -= max(leastCPUs, u.CPUs)
+	if r.Memory > 0 {
+		r.Memory -= u.Memory
+	}
+	return r
+}
+
 // overloaded reports whether the clusters slow each other down.
 func (r Room) overloaded() bool {
 	return r.Stalled >= stalledShare || r.Memory > 0 && r.Memory < lowMemory

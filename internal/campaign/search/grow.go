@@ -182,7 +182,7 @@ func (g *searching) grow(room Room) {
 		if !fits {
 			break
 		}
-		room.Idle -= max(leastCPUs, g.expectedUsage(light).CPUs)
+		room = room.without(g.expectedUsage(light))
 		g.startAdditional(light, length)
 		added++
 	}

@@ -74,14 +74,14 @@ const knownAssertion = `[[known_failures]]
 signature = "crash: assertion failed"
 link = "https://example.org/1"`
 
-const twoCells = `budget = "16s"
+const twoCells = `budget = "22s"
 [[cells]]
 command = "run"
 env = "netns"
 faults = "none"
 rate = 40
 warm-up = "1s"
-lasts = "4s"
+lasts = "6s"
 stop-at-violation = [false, true]`
 
 func TestACheckRepeatsTheVerdictOfEveryCommandInNamespaces(t *testing.T) {

@@ -32,7 +32,7 @@ func TestAdditionalClustersInDocker(t *testing.T) {
 start = [%[1]q, "lives", "{data}", ":{port}"]
 client = [%[1]q, "client"]`, program))
 	command := exec.Command("coup-with-idle-cpus", "run", "--json", "--env", "docker", "--nodes", "1", "--rate", "50",
-		"--concurrency", "3", "--duration", "18s", "--faults", "default,-disk,-clock", "--lose-unsynced=false", "--seed", "1")
+		"--concurrency", "3", "--duration", "22s", "--faults", "default,-disk,-clock", "--lose-unsynced=false", "--seed", "1")
 	var messages strings.Builder
 	command.Dir = work
 	command.Stderr = &messages

@@ -1,13 +1,29 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"coup/checker/record"
 	"coup/checker/register"
+	"coup/history"
 	"coup/internal/format"
 )
+
+// WrongCAS returns a headline if the wrong response of a symptom is that of a cas, and otherwise "". Such a response
+// need not come from a stale value: a cas that runs twice also reports a mismatch.
+func (r Record) WrongCAS(s Symptom) string {
+	i := slices.IndexFunc(r.Ops, func(op history.Op) bool { return op.Key == s.Key && op.Return == s.At })
+	if i < 0 || r.Ops[i].F != history.CAS {
+		return ""
+	}
+	node := cmp.Or(r.Ops[i].Node, "A node")
+	if r.Ops[i].Outcome == history.OK {
+		return node + " wrongly accepted a compare-and-set"
+	}
+	return node + " wrongly rejected a compare-and-set"
+}
 
 // repeatedWrite says that a value came back because its write was applied again.
 func repeatedWrite(r Record, s Symptom) string {

@@ -1,6 +1,7 @@
 package failure
 
 import (
+	"cmp"
 	"slices"
 
 	"coup/checker"
@@ -39,6 +40,9 @@ var titleEndings = map[string]string{
 func (s *symptom) tell(f *checker.Failure, run Run) {
 	facts := s.facts()
 	f.Title, f.Observed = s.title()+titleEndings[s.mechanism], run.record().Facts(facts)
+	if s.anomaly == staleValue {
+		f.Title = cmp.Or(run.record().WrongCAS(facts), f.Title)
+	}
 	if facts.Moment() != record.Never {
 		f.Moment = facts.Moment()
 	}

@@ -120,3 +120,18 @@ func TestAFailureDescribesOneSymptomAndOneAction(t *testing.T) {
 	require.Equal(t, "n2 was killed at 39.0s (kill, in concurrent-reconfig).", SuspectText(f.Suspects[0]))
 	require.True(t, Matches(checker.KnownFailure{Signature: staleValue, Log: "membership was changed"}, f))
 }
+
+func TestTheTitleOfAWrongCASDoesNotClaimAStaleValue(t *testing.T) {
+	reason := record.Anomaly{Kind: record.AnomalyMissedWrite, Nodes: []string{"n2"}, Key: "k", At: time.Second}.
+		Reason(record.Violation, "k is not linearizable.")
+	for title, op := range map[string]history.Op{
+		"n2 returned a stale value":             {F: history.Read, Outcome: history.OK},
+		"n2 wrongly accepted a compare-and-set": {F: history.CAS, Outcome: history.OK},
+		"n2 wrongly rejected a compare-and-set": {F: history.CAS, Outcome: history.Fail},
+	} {
+		op.Node, op.Key, op.Return, op.In = "n2", "k", time.Second, history.Pair{1, 2}
+		f := Group([]record.Reason{reason}, Run{Ops: []history.Op{op}})[0]
+		require.Equal(t, title, f.Title)
+		require.Equal(t, staleValue, f.Signature)
+	}
+}

@@ -1,7 +1,7 @@
 # The workflows of .github/workflows for GitLab: ci for every change, nightly by a schedule, soak by hand. .ci/run
 # defines the steps. The runner must allow privileged containers, for docker:dind and for network namespaces.
 default:
-  image: golang:1.26
+  image: golang:1.27
 
 stages: [ci, long]
 

@@ -1,23 +1,30 @@
 module coup
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0 // latency histograms
+	github.com/agnivade/levenshtein v1.2.2 // suggestions for misspelled words
 	github.com/anishathalye/porcupine v1.3.1 // cross-checks short histories
 	github.com/bluekeyes/go-gitdiff v0.9.0 // applies mutant patches strictly
 	github.com/cespare/xxhash/v2 v2.3.0
-	github.com/chromedp/cdproto v0.161.4
-	github.com/chromedp/chromedp v0.24.8 // browser tests of the HTML pages
+	github.com/chromedp/cdproto v0.162.8
+	github.com/chromedp/chromedp v0.25.0 // browser tests of the HTML pages
 	github.com/cockroachdb/pebble/v2 v2.1.7 // raftnode's storage, with a replaceable file system
 	github.com/containerd/errdefs v1.0.0
-	github.com/docker/cli v29.10.1+incompatible // finds the daemon that the docker command uses
+	github.com/docker/cli v29.10.2+incompatible // finds the daemon that the docker command uses
+	github.com/go-sql-driver/mysql v1.11.0
+	github.com/gomodule/redigo v1.9.3
 	github.com/google/nftables v0.3.0 // packet filter rules, without external commands
+	github.com/hanwen/go-fuse/v2 v2.12.1
 	github.com/hashicorp/memberlist v0.6.0 // gossip; v0.7.0 would prevent using hashicorp/raft v1.7 together with coup
 	github.com/hashicorp/yamux v0.1.2
-	github.com/mdlayher/netlink v1.7.3-0.20250113171957-fbb4dce95f42
-	github.com/moby/moby/api v1.57.0
-	github.com/moby/moby/client v0.6.3 // Docker's API
+	github.com/jackc/pgservicefile v0.0.0-20240606120523-5a60cdf6a761
+	github.com/jackc/pgx/v5 v5.14.1
+	github.com/mattn/go-runewidth v0.0.35 // the width of text on a screen
+	github.com/mdlayher/netlink v1.11.2
+	github.com/moby/moby/api v1.57.1
+	github.com/moby/moby/client v0.6.4 // Docker's API
 	github.com/moby/patternmatcher v0.6.1 // .dockerignore
 	github.com/opencontainers/go-digest v1.0.0
 	github.com/opencontainers/image-spec v1.1.1
@@ -26,34 +33,24 @@ require (
 	github.com/peterh/liner v1.2.3 // line editor of coup repl
 	github.com/prometheus/client_golang v1.25.0
 	github.com/rogpeppe/go-internal v1.16.0 // script tests of commands
+	github.com/segmentio/encoding v0.5.4
 	github.com/spf13/cobra v1.10.2 // commands and flags
-	github.com/spf13/pflag v1.0.9
+	github.com/spf13/pflag v1.1.0
 	github.com/stretchr/testify v1.12.1
 	github.com/tidwall/btree v1.8.2 // in-memory state: an ordered map with constant-time copies
 	github.com/vishvananda/netlink v1.3.1 // network links and addresses, without external commands
-	go.yaml.in/yaml/v3 v3.0.5
-	golang.org/x/mod v0.41.0
-	golang.org/x/net v0.60.0
-	golang.org/x/sync v0.24.0
-	golang.org/x/sys v0.49.0
-	golang.org/x/term v0.47.0
-	golang.org/x/text v0.42.0
-	golang.org/x/tools v0.51.0
-	google.golang.org/grpc v1.85.0
+	go.yaml.in/yaml/v3 v3.0.6
+	golang.org/x/arch v0.34.0
+	golang.org/x/mod v0.44.0
+	golang.org/x/net v0.65.0
+	golang.org/x/sync v0.25.0
+	golang.org/x/sys v0.51.0
+	golang.org/x/term v0.49.0
+	golang.org/x/text v0.45.0
+	golang.org/x/tools v0.54.0
+	google.golang.org/grpc v1.86.0
 	google.golang.org/protobuf v1.36.12
 	pgregory.net/rapid v1.3.0 // property-based tests
-)
-
-require (
-	github.com/agnivade/levenshtein v1.2.2 // suggestions for misspelled words
-	github.com/go-sql-driver/mysql v1.11.0
-	github.com/gomodule/redigo v1.9.3
-	github.com/hanwen/go-fuse/v2 v2.12.1
-	github.com/jackc/pgservicefile v0.0.0-20240606120523-5a60cdf6a761
-	github.com/jackc/pgx/v5 v5.14.1
-	github.com/mattn/go-runewidth v0.0.31 // the width of text on a screen
-	github.com/segmentio/encoding v0.5.4
-	golang.org/x/arch v0.34.0
 )
 
 require (
@@ -106,7 +103,7 @@ require (
 	github.com/klauspost/compress v1.20.1 // indirect
 	github.com/kr/pretty v0.3.1 // indirect
 	github.com/kr/text v0.2.0 // indirect
-	github.com/mdlayher/socket v0.5.0 // indirect
+	github.com/mdlayher/socket v0.6.0 // indirect
 	github.com/miekg/dns v1.1.73 // indirect
 	github.com/minio/minlz v1.0.1-0.20250507153514-87eb42fe8882 // indirect
 	github.com/moby/docker-image-spec v1.3.1 // indirect
@@ -127,12 +124,13 @@ require (
 	github.com/vishvananda/netns v0.0.5 // indirect
 	go.opentelemetry.io/auto/sdk v1.2.1 // indirect
 	go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp v0.60.0 // indirect
-	go.opentelemetry.io/otel v1.45.0 // indirect
-	go.opentelemetry.io/otel/metric v1.45.0 // indirect
-	go.opentelemetry.io/otel/trace v1.45.0 // indirect
+	go.opentelemetry.io/otel v1.47.0 // indirect
+	go.opentelemetry.io/otel/log v1.47.0 // indirect
+	go.opentelemetry.io/otel/metric v1.47.0 // indirect
+	go.opentelemetry.io/otel/trace v1.47.0 // indirect
 	golang.org/x/exp v0.0.0-20231110203233-9a3e6036ecaa // indirect
 	golang.org/x/exp/typeparams v0.0.0-20231108232855-2478ac86f678 // indirect
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260817212433-ac3dfec99bb1 // indirect
+	google.golang.org/genproto/googleapis/rpc v0.0.0-20260921155816-b14227669459 // indirect
 	honnef.co/go/tools v0.8.2 // indirect
 )
 

@@ -26,7 +26,7 @@ func TestBesideRaftLibrariesOutside(t *testing.T) {
 		"dragonboat":       "github.com/lni/dragonboat/v4@v4.0.0-20240618143154-6a1623140f27",
 	} {
 		t.Run(name, func(t *testing.T) {
-			module := "module example.org/mine\n\ngo 1.26\n\nreplace coup => " + here + "\n\nrequire coup v0.0.0\n"
+			module := "module example.org/mine\n\ngo 1.27\n\nreplace coup => " + here + "\n\nrequire coup v0.0.0\n"
 			source := "package mine\n\nimport (\n\t_ \"coup\"\n"
 			for _, p := range strings.Fields(packages) {
 				path, version, _ := strings.Cut(p, "@")

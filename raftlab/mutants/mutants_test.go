@@ -214,7 +214,7 @@ func main() {
 	say(fmt.Sprint(a, b, sum("", 3, 4)))
 }
 `
-	require.NoError(t, os.WriteFile(filepath.Join(root, "go.mod"), []byte("module word\n\ngo 1.26\n"), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(root, "go.mod"), []byte("module word\n\ngo 1.27\n"), 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(root, "main.go"), []byte(source), 0o600))
 	bug := func(name, old, new string) Mutant {
 		m, err := parsePatch(name, []byte("rule: x\ndetector: y\n\n--- a/main.go\n+++ b/main.go\n@@ -1,1 +1,1 @@\n-"+old+"\n+"+new+

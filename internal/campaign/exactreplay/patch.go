@@ -7,12 +7,11 @@ import (
 	"go/version"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 )
 
-// supported are the Go releases with which the patch is tested.
-var supported = []string{"go1.26", "go1.27"}
+// supported is the Go release with which the patch is tested.
+const supported = "go1.27"
 
 // errUnknownRuntime is the error for a toolchain that cannot be patched.
 var errUnknownRuntime = errors.New("exact replay is unavailable")
@@ -122,8 +121,7 @@ func simulatedEnqueue(gp *g, _ unsafe.Pointer) bool {
 // A change replaces text in a file.
 type change struct {
 	from, to string
-	times    int    // how often from must occur
-	since    string // the first Go release that needs the change; empty for all
+	times    int // how often from must occur
 }
 
 func replace(from, to string) change   { return change{from: from, to: to, times: 1} }
@@ -190,8 +188,8 @@ var changes = map[string][]change{
 func writeOverlay(goroot, goVersion, dir string) (string, error) {
 	unknown := func(why string) error { return fmt.Errorf("%w with %s: %s", errUnknownRuntime, goVersion, why) }
 	release, _, _ := strings.Cut(goVersion, " ")
-	if !slices.Contains(supported, version.Lang(release)) {
-		return "", unknown("coup can patch the runtime of " + strings.Join(supported, " and "))
+	if version.Lang(release) != supported {
+		return "", unknown("coup can patch the runtime of " + supported)
 	}
 	replaced := map[string]string{}
 	for name, all := range changes {
@@ -202,9 +200,6 @@ func writeOverlay(goroot, goVersion, dir string) (string, error) {
 		}
 		text := string(original)
 		for _, c := range all {
-			if c.since != "" && version.Compare(version.Lang(release), c.since) < 0 {
-				continue
-			}
 			if strings.Count(text, c.from) != c.times {
 				return "", unknown(fmt.Sprintf("coup's patch does not apply to %s at %q", name, c.from))
 			}

@@ -106,11 +106,11 @@ func simulatedIdentity(p unsafe.Pointer) uint64 {
 }
 `
 
-// inlineHash makes the fast paths for word-sized keys call Hasher for pointers. Since Go 1.27 they hash the key
+// inlineHash makes the fast paths for word-sized keys call Hasher for pointers. Unpatched, they hash the key
 // themselves. A path that was missed would lose keys, hence the exact count.
 var inlineHash = change{
 	from: "\tif memHashAESImplemented && UseAeshash {\n",
 	to: "if k := key; typ.Key.Pointers() {\nhash = typ.Hasher(abi.NoEscape(unsafe.Pointer(&k)), m.seed)\n" +
 		"} else if memHashAESImplemented && UseAeshash {\n",
-	times: 3, since: "go1.27",
+	times: 3,
 }

@@ -15,7 +15,7 @@ func TestRedeliveryInALaterWindow(t *testing.T) {
 	empty := history.Event{Type: history.OK, F: history.Dequeue, Key: "q"}
 	again := empty
 	again.Value = history.Int(7)
-	evidence := record.Evidence{Looks: []record.Look{{Stored: record.Stored{Read: empty, Run: 1}, Again: again}}}
+	evidence := record.Evidence{Looks: []record.Look{{Read: empty, Run: 1, Again: again}}}
 	for delivery, want := range map[string]int{model.AtLeastOnce: 0, model.ExactlyOnce: 1, model.AtMostOnce: 1} {
 		j := checkState{evidence: evidence, options: Options{Queue: model.QueueGuarantee{Delivery: delivery}}}
 		require.Len(t, j.durability().Told, want, delivery)

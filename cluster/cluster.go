@@ -45,7 +45,7 @@ func (u URLs) With(port int, url string) URLs { return u + URLs(fmt.Sprintf("%d=
 // ByPort returns the URLs keyed by port number, or nil if there are none.
 func (u URLs) ByPort() map[string]string {
 	var all map[string]string
-	for _, word := range strings.Fields(string(u)) {
+	for word := range strings.FieldsSeq(string(u)) {
 		if all == nil {
 			all = map[string]string{}
 		}

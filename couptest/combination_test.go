@@ -137,7 +137,7 @@ func (s *sharedStore) run(t *testing.T, faults string, duration time.Duration,
 	p := Plan{Nodes: 3, Faults: faults, Rate: 60, Duration: duration,
 		System: &Server{SystemName: "store", Ask: queryStore, Operations: []string{"read", "write"}}}
 	order := exactreplay.Order{Seed: 1 + s.seed, Schedule: script, Results: t.TempDir(), Staging: t.TempDir(),
-		Conditions: exactreplay.Conditions{Epoch: exactreplay.NewEpoch(), InstantSyncs: true}}
+		Epoch: exactreplay.NewEpoch(), InstantSyncs: true}
 	defer emptyPools()
 	done, _ := p.simulate(t, s.start, order, time.Time{})
 	require.Empty(t, done.Error)

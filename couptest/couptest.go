@@ -195,12 +195,12 @@ func describeScope(s *record.Scope) (text string) {
 func (p Plan) run(ctx context.Context) outcome {
 	seed, err := seeds.OrDefault(p.Seed)
 	if err != nil {
-		return outcome{Outcome: exactreplay.Outcome{Error: err.Error()}}
+		return outcome{Error: err.Error()}
 	}
 	p.Seed = seed
 	at, err := p.place(ctx)
 	if err != nil {
-		return outcome{Outcome: exactreplay.Outcome{Seed: p.Seed, Error: err.Error()}}
+		return outcome{Seed: p.Seed, Error: err.Error()}
 	}
 	defer at.leave()
 	done := p.runAt(ctx, at)
@@ -218,10 +218,9 @@ func defaultResults() string { return filepath.Join(os.TempDir(), "coup-results"
 // runAt performs the run in the given environment.
 func (p Plan) runAt(ctx context.Context, at place) outcome {
 	c, err := p.play(ctx, at)
-	done := outcome{Outcome: exactreplay.Outcome{
+	done := outcome{
 		Seed: p.Seed, Verdict: c.Report.Verdict, Operations: c.Report.Stats.Invoked, Reasons: c.Report.Reasons,
-		Scope: c.Report.Scope, Failures: c.Report.DistinctFailures,
-	}}
+		Scope: c.Report.Scope, Failures: c.Report.DistinctFailures}
 	if err != nil {
 		done.Error = err.Error()
 	}

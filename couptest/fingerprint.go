@@ -57,7 +57,7 @@ func (f fingerprint) addCommand(s cluster.Software) {
 	defer os.RemoveAll(dir)
 	self := cluster.Member{ID: "n1", Address: "127.0.0.1"}
 	process, err := s.Process(cluster.Launch{Member: self, Begins: cluster.Bootstrap, Peers: []cluster.Member{self},
-		Data: dir, Kept: dir, Options: cluster.Options{Nodes: 1, Software: s}})
+		Data: dir, Kept: dir, Nodes: 1, Software: s})
 	if err != nil {
 		return
 	}

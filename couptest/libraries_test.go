@@ -28,7 +28,7 @@ func TestBesideRaftLibrariesOutside(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			module := "module example.org/mine\n\ngo 1.27\n\nreplace coup => " + here + "\n\nrequire coup v0.0.0\n"
 			source := "package mine\n\nimport (\n\t_ \"coup\"\n"
-			for _, p := range strings.Fields(packages) {
+			for p := range strings.FieldsSeq(packages) {
 				path, version, _ := strings.Cut(p, "@")
 				module += "require " + path + " " + version + "\n"
 				source += "\t_ \"" + path + "\"\n"

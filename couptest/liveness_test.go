@@ -109,7 +109,7 @@ func (s *electingStore) run(t *testing.T, faults string) exactreplay.Outcome {
 	p := Plan{Nodes: 3, Faults: faults, Rate: 30, Duration: 12 * time.Second,
 		System: &Server{SystemName: "store", Ask: queryStore, Status: s.status, Operations: []string{"read", "write"}}}
 	order := exactreplay.Order{Seed: 1, Results: t.TempDir(), Staging: t.TempDir(),
-		Conditions: exactreplay.Conditions{Epoch: exactreplay.NewEpoch(), InstantSyncs: true}}
+		Epoch: exactreplay.NewEpoch(), InstantSyncs: true}
 	defer emptyPools()
 	done, _ := p.simulate(t, s.start, order, time.Time{})
 	require.Empty(t, done.Error)

@@ -194,8 +194,8 @@ var packageDir, _ = os.Getwd()
 func (p Plan) simulateAndKeep(t *testing.T, start host.Start, call int,
 	deadline time.Time) (exactreplay.Outcome, bool) {
 	order := exactreplay.Order{Seed: p.Seed, Results: cmp.Or(p.Results, defaultResults()),
-		Test:       exactreplay.Test{Dir: packageDir, Run: runPattern(t), Inexact: "it ran under go test"},
-		Conditions: exactreplay.Conditions{Epoch: exactreplay.NewEpoch(), Call: call, InstantSyncs: true}}
+		Test:  exactreplay.Test{Dir: packageDir, Run: runPattern(t), Inexact: "it ran under go test"},
+		Epoch: exactreplay.NewEpoch(), Call: call, InstantSyncs: true}
 	var err error
 	if order.Staging, err = exactreplay.Stage(order.Results); err != nil {
 		return exactreplay.Outcome{Seed: p.Seed, Error: err.Error()}, false

@@ -80,8 +80,8 @@ type trial struct {
 
 // try starts a trial node, tests it, and removes it. program is the path of coup's executable.
 func (e Environment) try(ctx context.Context, program string) (found []cluster.Capability) {
-	t := &trial{containers: containers{Cluster: nodes.New[*node]("docker",
-		cluster.Options{Nodes: 1, Software: trialSoftware{}})}}
+	t := &trial{Cluster: nodes.New[*node]("docker",
+		cluster.Options{Nodes: 1, Software: trialSoftware{}})}
 	t.environment, t.supervisors = e, new(sync.Map)
 	t.environment.Agent = program
 	t.ended, t.end = context.WithCancel(context.WithoutCancel(ctx))

@@ -161,9 +161,9 @@ func (c *containers) prepareNode(ctx context.Context, name string) (n *node, err
 		}
 		number = c.freeSlot(number, netip.Addr{})
 	}
-	n = &node{instance: instance{engine: c.client, pool: c.pool, created: true, node: name,
+	n = &node{engine: c.client, pool: c.pool, created: true, node: name,
 		port: t.ServingPort(), onExit: c.Died, optionalLogs: t.OptionalLogs,
-		parentRestartTime: t.ParentRestartTime(), server: &atomic.Pointer[string]{}, runDir: c.Options.Dir},
+		parentRestartTime: t.ParentRestartTime(), server: &atomic.Pointer[string]{}, runDir: c.Options.Dir,
 		cluster: c}
 	n.volumes, n.onStart = c.volumesOf(n), func(pid int) { c.noteProcess(name, pid) }
 	h, err := c.startNetworkHelper(ctx, name, "net", addressOf(c.subnet, number))

@@ -38,7 +38,7 @@ func TestWhichDirectoriesBecomeVolumes(t *testing.T) {
 			added: "/var/ /var/log/ /var/log/a /app/server.pid /app/__pycache__/ /app/__pycache__/a.pyc"},
 	} {
 		v := containerView{root: t.TempDir(), workDir: c.workDir, added: map[string]bool{}, open: strings.Fields(c.open)}
-		for _, file := range strings.Fields("/bin/sh " + c.image + " " + c.added) {
+		for file := range strings.FieldsSeq("/bin/sh " + c.image + " " + c.added) {
 			require.NoError(t, os.MkdirAll(filepath.Dir(v.root+file), 0o755))
 			if !strings.HasSuffix(file, "/") {
 				require.NoError(t, os.WriteFile(v.root+file, []byte("content"), 0o644))

@@ -72,8 +72,8 @@ func (r *run) startDiskHelper(ctx context.Context, root string, labels map[strin
 		Mounts:      []mount.Mount{bind(agent.Below, "rslave"), bind(agent.Over, "rshared")},
 		CapAdd:      []string{"SYS_ADMIN", "DAC_OVERRIDE", "CHOWN", "FOWNER", "FSETID", "MKNOD"},
 		SecurityOpt: []string{"apparmor=unconfined", "label=disable"}, // the default profiles forbid mounts
-		Resources: container.Resources{Devices: []container.DeviceMapping{
-			{PathOnHost: fuse, PathInContainer: fuse, CgroupPermissions: "rw"}}},
+		Devices: []container.DeviceMapping{
+			{PathOnHost: fuse, PathInContainer: fuse, CgroupPermissions: "rw"}},
 	})
 	if err != nil {
 		return fmt.Errorf("docker: start the disk helper: %w", err)

@@ -21,14 +21,14 @@ func (e Environment) DryRun(ctx context.Context, count int, runs cluster.Softwar
 		return e.dryRunAttached(ctx, count, runs, network)
 	}
 	return &containers{Cluster: nodes.DryRun[*node]("docker", count, runs), Network: network,
-		run: run{environment: e}}
+		environment: e}
 }
 
 // dryRunAttached implements DryRun for attached containers.
 func (e Environment) dryRunAttached(ctx context.Context, count int, runs cluster.Software,
 	network *packet.Network) cluster.Cluster {
 	a := &attached{Cluster: nodes.DryRun[*guest]("docker", count, runs), Network: network,
-		run: run{environment: e}}
+		environment: e}
 	if !e.DiskHelper {
 		a.mixed = errNoDiskServer
 	}

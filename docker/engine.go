@@ -43,7 +43,7 @@ func dial(ctx context.Context) (*client.Client, error) {
 func daemonOptions() ([]client.Opt, error) {
 	host := os.Getenv(client.EnvOverrideHost)
 	if strings.HasPrefix(host, "ssh://") {
-		e := endpoint.Endpoint{EndpointMeta: endpoint.EndpointMeta{Host: host}}
+		e := endpoint.Endpoint{Host: host}
 		return e.ClientOpts()
 	}
 	name := cmp.Or(os.Getenv("DOCKER_CONTEXT"), currentContext(), "default")
@@ -97,7 +97,7 @@ func fromVariables(host string) ([]client.Opt, error) {
 	if err != nil {
 		return nil, fmt.Errorf("DOCKER_HOST: %w", err)
 	}
-	e := endpoint.Endpoint{EndpointMeta: endpoint.EndpointMeta{Host: address, SkipTLSVerify: secure && !verified}}
+	e := endpoint.Endpoint{Host: address, SkipTLSVerify: secure && !verified}
 	if secure {
 		place := func(name string) string {
 			return filepath.Join(cmp.Or(os.Getenv(client.EnvOverrideCertPath), configDir()), name)

@@ -32,7 +32,7 @@ func TestImageHealthCheck(t *testing.T) {
 		client.WithAPIVersion("1.41"))
 	require.NoError(t, err)
 	c := &containers{Cluster: nodes.New[*node]("docker", cluster.Options{Software: imageSoftware{image: "shop"}})}
-	n := &node{instance: instance{engine: engine, id: "c1"}, cluster: c}
+	n := &node{engine: engine, id: "c1", cluster: c}
 
 	states <- "starting"
 	states <- "unhealthy"

@@ -113,7 +113,7 @@ func (i image) archive(tag string) (io.Reader, error) {
 		return nil, err
 	}
 	config, err := json.Marshal(oci.Image{
-		Platform: oci.Platform{OS: "linux", Architecture: i.architecture},
+		OS: "linux", Architecture: i.architecture,
 		Config: oci.ImageConfig{Entrypoint: i.command, Labels: map[string]string{
 			labelImage: i.name, labelProgram: digest.FromBytes(i.program).Encoded()}},
 		RootFS:  oci.RootFS{Type: "layers", DiffIDs: []digest.Digest{digest.FromBytes(layer)}},

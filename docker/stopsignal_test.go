@@ -23,7 +23,7 @@ func TestTheStopSignalOfAnImageIsTheDefault(t *testing.T) {
 		t.Cleanup(daemon.Close)
 		engine, err := client.New(client.WithHost("tcp://" + daemon.Listener.Addr().String()))
 		require.NoError(t, err)
-		n := &node{instance: instance{engine: engine, id: "c1", stop: cluster.Stop{Signal: c.system}},
+		n := &node{engine: engine, id: "c1", stop: cluster.Stop{Signal: c.system},
 			cluster: &containers{Cluster: nodes.DryRun[*node]("docker", 1, imageSoftware{image: "shop"})}}
 		require.NoError(t, n.adoptStopSignal(t.Context()))
 		signal, _ := n.stop.SignalToSend()

@@ -183,7 +183,7 @@ func misspelledField(name string) string {
 // field whose name looks like a misspelling of a missing one. The node and the value are optional. So are the index
 // and the time, but each must be present in all events of a history or in none.
 func (e *Event) UnmarshalJSON(data []byte) error {
-	l := line{fields: fields{Index: unnumbered}}
+	l := line{Index: unnumbered}
 	if err := json.Unmarshal(data, &l); err != nil {
 		return rewordTypeError(err)
 	}

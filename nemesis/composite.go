@@ -51,7 +51,7 @@ type CompositeFault struct {
 
 // Compose combines active faults on c into one, which heals them in the given order.
 func Compose(c cluster.Cluster, parts ...Installed) *CompositeFault {
-	return &CompositeFault{Parts: parts, PeriodicFault: PeriodicFault{By: Executor{c}}}
+	return &CompositeFault{Parts: parts, By: Executor{c}}
 }
 
 // An UndoFunc undoes one part of a fault, verifies that it is gone, and adds its evidence to healed.

@@ -28,7 +28,7 @@ type commander struct {
 }
 
 func (c *commander) Command(ctx context.Context, node string, command func(cluster.Launch) []string) (string, error) {
-	word := command(cluster.Launch{Member: cluster.Member{ID: node}})[0]
+	word := command(cluster.Launch{ID: node})[0]
 	c.ran = append(c.ran, word+" "+node)
 	if state, _ := c.Process(ctx, node); state.State == "dead" {
 		return "", fmt.Errorf("%s is not running", node)
@@ -167,7 +167,7 @@ func TestCustomFaultsAreSelectedLikeOthers(t *testing.T) {
 		require.ErrorContains(t, err, change)
 	}
 	require.Equal(t, nemesis.ClassOperator, catalogue.Recorded(nemesis.Event{Fault: "light-on",
-		Outcome: nemesis.Outcome{Shown: &nemesis.Shown{}}}).Class)
+		Shown: &nemesis.Shown{}}).Class)
 }
 
 // Catches a service that is hit without being named, and one that stays dead, paused or partitioned.

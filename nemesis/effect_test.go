@@ -19,11 +19,11 @@ func TestEffectOfAnEventThatStoresNone(t *testing.T) {
 	for want, events := range map[faultspec.FileEffect][]nemesis.Event{
 		faultspec.FilesIntact:     {{Fault: "rolling-upgrade"}, {Fault: "rolling-restart"}, {Fault: "split"}},
 		faultspec.FilesUnsynced:   {{Fault: "torn-write"}, {Fault: "power-off"}, {Fault: crashfault.SearchName}},
-		faultspec.FilesRefused:    {{Fault: "fail-write"}, {Fault: "no-space", Outcome: nemesis.Outcome{Shown: &nemesis.Shown{}}}},
-		faultspec.FilesFailedCall: {{Fault: "fail-fsync"}, {Fault: crashfault.SearchName, Outcome: nemesis.Outcome{CrashPoint: failed}}},
+		faultspec.FilesRefused:    {{Fault: "fail-write"}, {Fault: "no-space", Shown: &nemesis.Shown{}}},
+		faultspec.FilesFailedCall: {{Fault: "fail-fsync"}, {Fault: crashfault.SearchName, CrashPoint: failed}},
 		faultspec.FilesModified:   {{Fault: "flip-bits"}},
 		"": {{Fault: "split", Kind: &nemesis.Kind{Class: nemesis.ClassOperator},
-			Outcome: nemesis.Outcome{Shown: &nemesis.Shown{}}}, {Fault: "mine", Kind: &nemesis.Kind{Class: nemesis.ClassOther}}},
+			Shown: &nemesis.Shown{}}, {Fault: "mine", Kind: &nemesis.Kind{Class: nemesis.ClassOther}}},
 	} {
 		for _, e := range events {
 			assert.Equal(t, want, catalogue.EffectOf(e).Files, e.Fault)
@@ -43,7 +43,7 @@ func TestCustomFaultDeclaresItsEffect(t *testing.T) {
 	require.NoError(t, err)
 	assert.True(t, f.KeepsQuorum)
 	stored := nemesis.Event{Fault: f.Name, Kind: catalogue.KindOf(f), Effect: f.Declared(),
-		Outcome: nemesis.Outcome{Shown: &nemesis.Shown{}}}
+		Shown: &nemesis.Shown{}}
 	assert.Equal(t, nemesis.Effect{Files: faultspec.FilesIntact, Process: faultspec.ProcessUntouched,
 		Network: faultspec.NetworkIntact, Quorum: faultspec.QuorumKept}, catalogue.EffectOf(stored))
 

@@ -12,7 +12,7 @@ func TestScheduleOfEvents(t *testing.T) {
 	seed := uint64(7)
 	event := func(id int, fault string, phase Phase, start time.Duration, result Result) Event {
 		return Event{ID: id, Seed: &seed, Fault: fault, Phase: phase, Start: start, End: start + time.Second,
-			Outcome: Outcome{Result: result}}
+			Result: result}
 	}
 	plan, err := Schedule([]Event{
 		event(1, "split", Install, 5*time.Second, ResultInstalled),

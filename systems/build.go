@@ -99,9 +99,7 @@ func Cached(name string, make func(dir string) (made string, err error)) (path s
 func (s Source) buildIn(ctx context.Context, dir string) error {
 	files := map[string]string{"go.mod": cmp.Or(s.Module,
 		fmt.Sprintf("module built\n\ngo 1.24\n\nrequire %s %s\n", s.Package, s.Version))}
-	for name, text := range s.Files {
-		files[name] = text
-	}
+	maps.Copy(files, s.Files)
 	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
 			return err

@@ -11,7 +11,7 @@ var appendWorkload = Definition{
 	Name: "append", Checker: "transactions", Traits: Traits{Readers: true},
 	Summary: "transactions that append to lists and read them: they must satisfy the claimed isolation level",
 	Load: func(o Options) Load {
-		g := &appends{growOnly: growOnly{pace: newPace(o.withDefaults(), "append")}}
+		g := &appends{pace: newPace(o.withDefaults(), "append")}
 		g.generate = g.transact
 		g.longest = 3 + g.random.IntN(6)
 		g.heat = 1 + g.random.IntN(4)

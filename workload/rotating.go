@@ -17,7 +17,7 @@ type rotating struct {
 
 func newRotating(o Options, name string) *rotating {
 	o = o.withDefaults()
-	g := &rotating{growOnly: growOnly{pace: newPace(o, name)}, unknown: map[string]int{}}
+	g := &rotating{pace: newPace(o, name), unknown: map[string]int{}}
 	for range o.Keys {
 		g.active = append(g.active, g.create())
 	}

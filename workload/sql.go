@@ -16,7 +16,7 @@ var sqlWorkload = Definition{
 	Name: sqlspec.Workload, Checker: "transactions", Traits: Traits{Readers: true, SQL: true}, Optional: sqlspec.Kinds(),
 	Summary: "SQL transactions through many indexes, beside schema changes: isolation, constraints and indexes must hold",
 	Load: func(o Options) Load {
-		g := &sqlLoad{appends: appends{growOnly: growOnly{pace: newPace(o.withDefaults(), sqlspec.Workload)}}}
+		g := &sqlLoad{pace: newPace(o.withDefaults(), sqlspec.Workload)}
 		g.generate = g.transact
 		g.longest, g.reads, g.writes = 3+g.random.IntN(3), 45+g.random.IntN(21), 30+g.random.IntN(40)
 		for range 8 + g.random.IntN(8) {

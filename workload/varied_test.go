@@ -2,6 +2,7 @@ package workload
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"testing"
@@ -348,9 +349,7 @@ func TestReadersFindShortLivedBugs(t *testing.T) {
 				}
 				if atFailure == nil {
 					atFailure = map[string]history.Value{}
-					for key, value := range c.data {
-						atFailure[key] = value
-					}
+					maps.Copy(atFailure, c.data)
 					if bug == "lost write" {
 						c.data[lastKey] = overwritten
 					}

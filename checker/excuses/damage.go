@@ -44,7 +44,7 @@ func (r DamageRule) Damages(faults []record.Fault) (all []Damage) {
 		if f.Attempt == record.Skipped || !r.MayDamage(f.Effect.Files) {
 			continue
 		}
-		d := Damage{Fault: f, Span: record.Span{From: f.Begun, To: record.Never}, Exposed: f.Begun}
+		d := Damage{Fault: f, From: f.Begun, To: record.Never, Exposed: f.Begun}
 		if len(f.Targets) == 0 && lastsForever(f.Effect.Files) {
 			all = append(all, d)
 		}

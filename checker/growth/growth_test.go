@@ -157,7 +157,7 @@ func TestDataThatTheWorkloadAddsIsNoTrend(t *testing.T) {
 }
 
 func TestOnlyADeclaredLimitIsExceeded(t *testing.T) {
-	trend := Trend{Metric: Files, Rise: Rise{From: 10, To: 110, Excess: 100}}
+	trend := Trend{Metric: Files, From: 10, To: 110, Excess: 100}
 	for want, limits := range map[bool]Limits{true: {"files": 99}, false: {"files": 100, "threads": 1}} {
 		_, exceeds := trend.Exceeds(limits)
 		require.Equal(t, want, exceeds)
@@ -183,7 +183,7 @@ func TestANewClusterKeepsTheLogButNotTheSeries(t *testing.T) {
 }
 
 func TestAHeldResourceWithoutALimitLeaks(t *testing.T) {
-	trend := func(m Metric, excess float64) Trend { return Trend{Metric: m, Rise: Rise{Excess: excess}} }
+	trend := func(m Metric, excess float64) Trend { return Trend{Metric: m, Excess: excess} }
 	log := Log{Trends: []Trend{trend(Memory, 20*mib), trend(Memory, 50*mib), trend(Files, 99), trend(Processes, 20),
 		trend(Data, mib), trend(Latency, 1), trend(Coup, 99*mib)}}
 	var lines []string

@@ -66,8 +66,8 @@ func (f fingerprinter) contents(v reflect.Value) (sum uint64) {
 	case kind == reflect.Pointer || kind == reflect.Interface:
 		sum = f.hash(v.Elem())
 	case kind == reflect.Struct:
-		for i := range v.NumField() {
-			sum = combineHashes(sum, f.hash(v.Field(i)))
+		for _, field := range v.Fields() {
+			sum = combineHashes(sum, f.hash(field))
 		}
 	case kind == reflect.Slice || kind == reflect.Array:
 		for i := range v.Len() {

@@ -72,7 +72,7 @@ func TestOnlyExcusesThatMatterAreListed(t *testing.T) {
 	found := Availability(again(), Options{MaxGap: 5 * time.Second})
 	require.Equal(t, record.Pass, verdictOf(found))
 	require.Equal(t, []record.Excuse{{Rule: "no-quorum", Fault: "no-quorum",
-		Span: record.Span{From: at(30_000), To: at(40_100)}}}, found.Excuses)
+		From: at(30_000), To: at(40_100)}}, found.Excuses)
 }
 
 func TestMissedDeadlinesAreJudgedFromTheRecord(t *testing.T) {

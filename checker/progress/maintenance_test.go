@@ -15,7 +15,7 @@ func TestMaintenanceThatStopsWorking(t *testing.T) {
 		for _, s := range seconds {
 			f.Cleared = s*time.Second + 1
 			f.Maintenance = append(f.Maintenance, record.MaintenanceCall{Operation: "compact", Node: node,
-				Span: record.Span{From: s * time.Second, To: f.Cleared}, Succeeded: succeeded, Retry: retry})
+				From: s * time.Second, To: f.Cleared, Succeeded: succeeded, Retry: retry})
 		}
 		return f
 	}
@@ -47,7 +47,7 @@ func TestAnInternalErrorOfMaintenanceNeedsAFault(t *testing.T) {
 	for routine, want := range map[bool]int{true: 1, false: 0} {
 		a := newAvailability(record.Evidence{Faults: []record.Fault{{Attempt: record.Installed, Routine: routine,
 			Begun: 1, From: 2, To: 8, Cleared: 9,
-			Maintenance: []record.MaintenanceCall{{Node: "n1", Span: record.Span{From: 3, To: 4}, Error: "oops (XX000)"}},
+			Maintenance: []record.MaintenanceCall{{Node: "n1", From: 3, To: 4, Error: "oops (XX000)"}},
 		}}}, Options{})
 		a.internalErrors()
 		require.Len(t, a.found.Unknown, want)

@@ -203,7 +203,7 @@ func TestEarlyRefusalsAndThoseOfMaintenanceAreCounted(t *testing.T) {
 	e := steadyWrites(func(op *history.Op) string { // n1 is a follower
 		return map[bool]string{true: "no"}[op.Asked == "n1" || op.Invoke < at(300)]
 	}, activeFault(9000, 11_000, true)...)
-	e.Faults[0].Maintenance = []record.MaintenanceCall{{Span: record.Span{From: at(9100), To: at(9200)}, Error: "busy"}}
+	e.Faults[0].Maintenance = []record.MaintenanceCall{{From: at(9100), To: at(9200), Error: "busy"}}
 	a := newAvailability(e, Options{})
 	require.Equal(t, &record.Refusals{Count: 4, Times: 3, MostFrequent: "no"}, a.found.Refusals)
 }

@@ -16,11 +16,11 @@ func TestStandings(t *testing.T) {
 		return record.Observation{Time: time.Duration(n), Node: node, Role: role, Term: term, Error: failure}
 	}
 	require.Equal(t, []record.LeaderSpan{
-		{Node: "n1", Leads: 1, Silent: false, Span: record.Span{From: 1, To: 4}}, {Node: "n2", Leads: 0, Silent: false,
-			Span: record.Span{From: 2, To: 6}}, {Node: "n1", Leads: 0, Silent: true, Span: record.Span{From: 4, To: 5}},
-		{Node: "n1", Leads: 0, Silent: false, Span: record.Span{From: 5, To: record.Never}},
-		{Node: "n2", Leads: 2, Silent: false, Span: record.Span{From: 6, To: 7}}, {Node: "n2", Leads: 3, Silent: false,
-			Span: record.Span{From: 7, To: record.Never}},
+		{Node: "n1", Leads: 1, Silent: false, From: 1, To: 4}, {Node: "n2", Leads: 0, Silent: false,
+			From: 2, To: 6}, {Node: "n1", Leads: 0, Silent: true, From: 4, To: 5},
+		{Node: "n1", Leads: 0, Silent: false, From: 5, To: record.Never},
+		{Node: "n2", Leads: 2, Silent: false, From: 6, To: 7}, {Node: "n2", Leads: 3, Silent: false,
+			From: 7, To: record.Never},
 	}, record.LeaderSpans([]record.Observation{
 		at(1, "n1", "leader", 1, ""), at(2, "n2", "follower", 1, ""), at(3, "n1", "leader", 1, ""),
 		at(4, "n1", "", 0, "unreachable"),

@@ -39,7 +39,7 @@ type insert struct {
 
 // ordered reports whether it found a linearization. The search is incomplete, so false does not prove a violation.
 func (r *failedCAS) ordered() bool {
-	o := order{failedCAS: r, draft: draft{held: firstValue, write: -1}}
+	o := order{failedCAS: r, held: firstValue, write: -1}
 	for at := 0; at < len(r.events); at++ {
 		o.now = moment(at)
 		if event := r.events[at]; event >= 0 {

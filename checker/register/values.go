@@ -28,8 +28,8 @@ func (t *valueTable) len() int { return len(t.integers) + len(t.others) }
 // position returns the index of a value in t.integers, or -1.
 func (t *valueTable) position(value history.Value) int {
 	if n, is := value.(history.Int); is {
-		for i := len(t.integers) - 1; i >= 0; i-- {
-			if t.integers[i].value == n {
+		for i, v := range slices.Backward(t.integers) {
+			if v.value == n {
 				return i
 			}
 		}

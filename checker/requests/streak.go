@@ -35,7 +35,7 @@ type Try struct {
 
 // Open returns a streak without tries.
 func Open(k Kind, from time.Duration) *Streak {
-	return &Streak{Kind: k, Span: record.Span{From: from, To: record.Never}}
+	return &Streak{Kind: k, From: from, To: record.Never}
 }
 
 // Note adds a try, and its error if it has one.

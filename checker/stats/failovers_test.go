@@ -166,8 +166,8 @@ func TestLostCommitsOfThePreviousWindow(t *testing.T) {
 	read := func(elements ...history.Value) history.Event {
 		return history.Event{Type: history.OK, F: history.Read, Value: history.ListOf(elements...), Time: checkertest.At(900)}
 	}
-	look := record.Look{Clock: checkertest.At(10), Again: read(history.Int(1)), Stored: record.Stored{
-		Read: read(history.Int(1), history.Int(2)), Makers: []history.Event{add(1), add(2), add(3)}}}
+	look := record.Look{Clock: checkertest.At(10), Again: read(history.Int(1)),
+		Read: read(history.Int(1), history.Int(2)), Makers: []history.Event{add(1), add(2), add(3)}}
 	lost, _ := lostCommits(record.Evidence{Looks: []record.Look{look, look}}, "set")
 	require.Equal(t, []loss{{checkertest.At(2) - checkertest.At(10), checkertest.At(900)}}, lost)
 }

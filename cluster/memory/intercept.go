@@ -82,7 +82,7 @@ func (t *trap) springs(c *conn, s segment) bool {
 // catch catches a connection, and reports whether it has taken the segment.
 func (t *trap) catch(c *conn, s segment) bool {
 	f := &flow{sender: c, began: time.Now(),
-		Catch: cluster.Catch{Action: t.Action, Link: t.Link, Connection: c.local.String() + ">" + c.remote.String()}}
+		Action: t.Action, Link: t.Link, Connection: c.local.String() + ">" + c.remote.String()}
 	t.flows, c.flow, c.peer.flow = append(t.flows, f), f, f
 	if t.Action == cluster.Reset {
 		f.Passed = (len(s.data) + 1) / 2

@@ -77,7 +77,7 @@ func TestHeldBytesOutliveTheirSender(t *testing.T) {
 // Catches a long-lived connection that only the first fault of a run can hit.
 func TestAConnectionCanBeCaughtAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		trap := cluster.Trap{Action: cluster.Hold, Link: cluster.Link{From: "n1", To: "n2"}, Most: 1}
+		trap := cluster.Trap{Action: cluster.Hold, From: "n1", To: "n2", Most: 1}
 		c, near, _ := trapped(t, trap)
 		for range 2 {
 			say(t, near, "old")

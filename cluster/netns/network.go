@@ -65,7 +65,7 @@ func (p *port) address() netip.Addr { return *p.current.Load() }
 // newNetwork creates the bridge and the given number of ports. On error it also returns the partial network, which the
 // caller must close.
 func newNetwork(ports int) (*network, error) {
-	n := &network{bridge: &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: bridgeName, HardwareAddr: bridgeHardware}}}
+	n := &network{bridge: &netlink.Bridge{Name: bridgeName, HardwareAddr: bridgeHardware}}
 	if err := netlink.LinkAdd(n.bridge); err != nil {
 		return n, fmt.Errorf("create the bridge: %w", err)
 	}
@@ -124,7 +124,7 @@ func (n *network) move(p *port) error {
 
 func (p *port) plug(bridge *netlink.Bridge) error {
 	pair := &netlink.Veth{
-		LinkAttrs:     netlink.LinkAttrs{Name: p.link, MasterIndex: bridge.Index},
+		Name: p.link, MasterIndex: bridge.Index,
 		PeerName:      "eth0",
 		PeerNamespace: netlink.NsFd(p.Fd()),
 	}

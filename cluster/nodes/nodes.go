@@ -180,7 +180,7 @@ func (c *Cluster[H]) launchOf(n *Node[H]) cluster.Launch {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l := cluster.Launch{Member: cluster.Member{ID: n.ID, Address: now[n.ID]}, Begins: n.begins,
+	l := cluster.Launch{ID: n.ID, Address: now[n.ID], Begins: n.begins,
 		Wiped: n.emptied, UpgradedTo: n.upgrade, Options: c.Options}
 	if n.upgrade != "" {
 		l.Software, l.Binary = n.runs.Software, n.runs.Binary

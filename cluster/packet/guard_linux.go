@@ -24,7 +24,7 @@ const (
 // guardChain returns a chain that sees packets before a cut drops them.
 func guardChain(name string, hook *nftables.ChainHook) *nftables.Chain {
 	c := chain(nftables.TableFamilyINet, name, hook)
-	c.Priority = nftables.ChainPriorityRef(*c.Priority - 1)
+	c.Priority = new(*c.Priority - 1)
 	return c
 }
 

@@ -232,7 +232,7 @@ func filterOf(l leaf) netlink.FilterAttrs {
 
 // installRoot installs a classful root qdisc on an interface. Packets that match no class are sent immediately.
 func (q *queues) installRoot(on device) error {
-	found, err := q.handle.QdiscList(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: on.index}})
+	found, err := q.handle.QdiscList(&netlink.Device{Index: on.index})
 	if err != nil {
 		return fmt.Errorf("list the queues: %w", err)
 	}

@@ -81,13 +81,13 @@ func TestQueuesAreOfOneDestination(t *testing.T) {
 	}
 
 	// Broadcast and multicast packets are delayed along with the packets to any one of their recipients.
-	wire := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "many0"}, PeerName: "many1"}
+	wire := &netlink.Veth{Name: "many0", PeerName: "many1"}
 	require.NoError(t, q.handle.LinkAdd(wire))
 	defer func() { require.NoError(t, q.handle.LinkDel(wire)) }()
 	address := &net.IPNet{IP: net.IP{10, 78, 0, 1}, Mask: net.CIDRMask(24, 32)}
 	require.NoError(t, q.handle.AddrAdd(wire, &netlink.Addr{IPNet: address}))
 	require.NoError(t, q.handle.LinkSetUp(wire))
-	require.NoError(t, q.handle.LinkSetUp(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Name: "many1"}}))
+	require.NoError(t, q.handle.LinkSetUp(&netlink.Device{Name: "many1"}))
 	there := []Peer{{netip.MustParseAddr("10.78.0.7")}}
 	require.NoError(t, q.add(there, delay))
 	for _, many := range []string{"10.78.0.255", "224.0.0.1"} {
@@ -102,8 +102,8 @@ func TestQueuesAreOfOneDestination(t *testing.T) {
 	require.NoError(t, q.remove(there, cluster.Delay))
 
 	// A queue that coup did not create is left in place.
-	theirs := &netlink.Tbf{QdiscAttrs: netlink.QdiscAttrs{LinkIndex: lo.Attrs().Index, Handle: netlink.MakeHandle(7, 0),
-		Parent: netlink.HANDLE_ROOT}, Rate: 1e9, Limit: 1e6, Buffer: 1e6}
+	theirs := &netlink.Tbf{LinkIndex: lo.Attrs().Index, Handle: netlink.MakeHandle(7, 0),
+		Parent: netlink.HANDLE_ROOT, Rate: 1e9, Limit: 1e6, Buffer: 1e6}
 	require.NoError(t, q.handle.QdiscAdd(theirs))
 	defer func() { require.NoError(t, q.handle.QdiscDel(theirs)) }()
 	require.ErrorContains(t, q.add(peers, delay), "coup did not create: tbf")

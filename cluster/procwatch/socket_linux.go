@@ -36,7 +36,7 @@ func subscribe() (*os.File, error) {
 		Index, Value, _, _ uint32
 		Length, _          uint16
 		Operation          uint32
-	}{NlMsghdr: unix.NlMsghdr{Len: headerBytes + 4, Type: unix.NLMSG_DONE}, Index: connectorProc, Value: connectorProc,
+	}{Len: headerBytes + 4, Type: unix.NLMSG_DONE, Index: connectorProc, Value: connectorProc,
 		Length: 4, Operation: listen})
 	if err = unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: connectorProc}); err == nil {
 		err = unix.Sendto(fd, request, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK})

@@ -137,7 +137,7 @@ func removeAll(dryRun, force bool) error {
 func clean(directory string) error {
 	// Restart the services that the fault stop-time has stopped.
 	services, _ := os.ReadFile(filepath.Join(directory, "stopped-services"))
-	for _, name := range strings.Fields(string(services)) {
+	for name := range strings.FieldsSeq(string(services)) {
 		_ = exec.Command("systemctl", "start", name).Run()
 	}
 	failures := []error{freeDisk(directory), leaveGuest(directory)}

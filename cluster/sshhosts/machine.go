@@ -183,8 +183,7 @@ func (r refusal) Error() string { return string(r) }
 
 // explain returns an error that says why a machine cannot be used, and what to do about it.
 func (m *machine) explain(err, exit error) error {
-	var why refusal
-	if errors.As(err, &why) {
+	if why, ok := errors.AsType[refusal](err); ok {
 		return why
 	}
 	said := m.said.String()

@@ -177,7 +177,7 @@ const membersFile = "cgroup.procs"
 // move moves all processes of a group to another.
 func move(from, to string) error {
 	all, err := os.ReadFile(filepath.Join(from, membersFile))
-	for _, pid := range strings.Fields(string(all)) {
+	for pid := range strings.FieldsSeq(string(all)) {
 		err = errors.Join(err, os.WriteFile(filepath.Join(to, membersFile), []byte(pid), 0))
 	}
 	return err

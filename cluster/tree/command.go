@@ -67,8 +67,7 @@ func Run(ctx context.Context, words, environment []string, dir string, in func(f
 	if ctx.Err() != nil {
 		return "", fmt.Errorf("%s did not finish in time", strings.Join(words, " "))
 	}
-	var failed *exec.ExitError
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
 		return "", &cluster.CommandError{Command: words, Exit: failed.Error(),
 			Wrote: cluster.SummarizeOutput(wrote.String(), out.String())}
 	}

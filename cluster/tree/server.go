@@ -130,8 +130,8 @@ func (n Served) Watch() {
 		left := n.listening()
 		if !slices.Contains(left, socket) && (socket != "" || len(left) == 0) && (!n.Over() || cluster.IsCrashExit(exit)) {
 			ended = &departure{command: command, brief: time.Since(seen) < setupBound, others: others,
-				Death: cluster.Death{Began: began, At: time.Now(), Exit: exit, Killed: explainOOMKill(exit, kills),
-					Log: n.Wrote()}}
+				Began: began, At: time.Now(), Exit: exit, Killed: explainOOMKill(exit, kills),
+				Log: n.Wrote()}
 		}
 	}
 	switch { // the end of the node has ended the wait, but must not hide the exit

@@ -33,14 +33,14 @@ func TestDumpOfSnapshots(t *testing.T) {
 	require.NoError(t, s.Save(&raft.HardState{Term: 2, Joined: 1}, entries))
 	content := raft.NextContentChecksum(0, []byte("state"))
 	snapshot := raft.Snapshot{
-		Base:   raft.Base{Index: 2, Term: 1, Checksum: entries[1].Checksum, Configuration: members},
+		Index: 2, Term: 1, Checksum: entries[1].Checksum, Configuration: members,
 		Chunks: 1, ContentChecksum: content,
 	}
 	chunk := raft.Chunk{Data: []byte("state"), Checksum: content}
 	require.NoError(t, s.TakeChunk(chunk))
 	require.NoError(t, s.Publish(snapshot))
 	require.NoError(t, s.Compact(snapshot.Base))
-	coming := raft.Snapshot{Base: raft.Base{Index: 9, Term: 2, Checksum: 5, Configuration: members},
+	coming := raft.Snapshot{Index: 9, Term: 2, Checksum: 5, Configuration: members,
 		Chunks: 7, ContentChecksum: 6}
 	require.NoError(t, s.Gather(raft.ReceivedChunk{Snapshot: coming, Chunk: chunk}))
 	require.NoError(t, s.Close())

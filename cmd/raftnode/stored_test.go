@@ -114,7 +114,7 @@ func TestDataOfEarlierReleases(t *testing.T) {
 	}
 	require.NotContains(t, ask("POST", "/raft/snapshot", ""), "error")
 	metrics := ask("GET", "/metrics", "")
-	for _, line := range strings.Split(strings.TrimSpace(publishedMetrics), "\n") {
+	for line := range strings.SplitSeq(strings.TrimSpace(publishedMetrics), "\n") {
 		require.True(t, strings.Contains(metrics, line), line)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 func parse(t *testing.T, text string) *Project {
 	t.Helper()
-	p := &Project{File: File{Name: "shop"}, tool: tool{dir: t.TempDir()}}
+	p := &Project{Name: "shop", tool: tool{dir: t.TempDir()}}
 	require.NoError(t, yaml.Unmarshal([]byte(strings.ReplaceAll(text, "DIR", p.tool.dir)), &p.File))
 	return p
 }

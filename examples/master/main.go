@@ -39,7 +39,7 @@ func main() {
 	ttl := flag.Duration("ttl", 10*time.Second, "time after which a dead instance is replaced; at least 4s")
 	flag.Parse()
 	urls := make(map[string]string)
-	for _, node := range strings.Split(*nodes, ",") {
+	for node := range strings.SplitSeq(*nodes, ",") {
 		id, url, _ := strings.Cut(node, "=")
 		urls[id] = url
 	}
@@ -106,8 +106,7 @@ func (c *candidate) campaign(ctx context.Context) error {
 		if err := c.tryNodes(ctx, sure, func(ctx context.Context, node string) (err error) {
 			asked = time.Now()
 			item, err = session.Enlist(ctx, node, c.list, c.name)
-			var doubt *client.Error
-			if errors.As(err, &doubt) {
+			if doubt, ok := errors.AsType[*client.Error](err); ok {
 				session.Abandon(doubt.Sequence)
 			}
 			return err

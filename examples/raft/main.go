@@ -120,7 +120,7 @@ func address(peer string) raft.ServerAddress {
 	return raft.ServerAddress(net.JoinHostPort(peer, "7000"))
 }
 
-// anonymousVotes omits the candidate's ID from vote requests. hashicorp/raft v1.7.3 refuses to vote for an ID that is
+// anonymousVotes omits the candidate's ID from vote requests. hashicorp/raft refuses to vote for an ID that is
 // not in the voter's configuration, so a lagging voter can block every election after a membership change. Pre-votes
 // have the same check, and no way around it.
 type anonymousVotes struct{ raft.Transport }

@@ -132,7 +132,7 @@ func (f *batchFlags) run(cmd *cobra.Command) error {
 	if err := profile.Fits(); err != nil {
 		return cli.Usagef("--budget: %w", err)
 	}
-	b := launch.Batch{Batch: batch.Batch{Profile: profile, Whole: whole, Results: f.results, Dir: dir}, Shard: record}
+	b := launch.Batch{Profile: profile, Whole: whole, Results: f.results, Dir: dir, Shard: record}
 	if err := b.Begin(cmd.Context(), &f.app.Testbed, before); err != nil {
 		return err
 	}

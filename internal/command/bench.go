@@ -24,8 +24,8 @@ type benchFlags struct {
 }
 
 func (a *app) newBench() *cobra.Command {
-	f := benchFlags{app: a, Suite: bench.Suite{Testbed: &a.Testbed, Options: bench.Options{
-		Nodes: 5, Clients: 32, Duration: 20 * time.Second, ValueSize: 256, Timeout: 5 * time.Second}}}
+	f := benchFlags{app: a, Testbed: &a.Testbed,
+		Nodes: 5, Clients: 32, Duration: 20 * time.Second, ValueSize: 256, Timeout: 5 * time.Second}
 	cmd := &cobra.Command{
 		Use:    "bench",
 		Hidden: true, // for coup's maintainers

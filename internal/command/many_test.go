@@ -108,7 +108,7 @@ func mergeFour(t *testing.T, is odd) (code int, text string, want int, message s
 		r := shard.Record{Shard: shard.Shard{Number: number, Of: 4}, Command: []string{"batch"}, Began: time.Now()}
 		require.NoError(t, r.Begin(results, func(string) string { return "tonight" }))
 		if r.Ended = ended; ended {
-			cell := batch.Result{Cell: batch.Cell{Name: fmt.Sprint("cell ", number), Command: []string{"run"}}, Verdict: verdict}
+			cell := batch.Result{Name: fmt.Sprint("cell ", number), Command: []string{"run"}, Verdict: verdict}
 			r.Cells = &batch.Report{Verdict: verdict, Cells: []batch.Result{cell}}
 		}
 		require.NoError(t, r.Write(results))

@@ -40,7 +40,7 @@ type sweepFlags struct {
 }
 
 func (a *app) newSweep() *cobra.Command {
-	f := sweepFlags{app: a, SweepFlags: commands.SweepFlags{Options: sweep.Options{Seeds: 1000, Ops: sweep.DefaultOps}}}
+	f := sweepFlags{app: a, Options: sweep.Options{Seeds: 1000, Ops: sweep.DefaultOps}}
 	f.Faults.Warnf = a.warnf
 	cmd := &cobra.Command{
 		Use:   "sweep [PACKAGE]",

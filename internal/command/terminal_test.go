@@ -43,16 +43,16 @@ func story(t *terminal.Terminal) {
 	t.Step(runner.Step{Name: "warm up", Detail: "594 operations took effect in 3s, out of 600 requested",
 		State: runner.StepDone, Took: at(3)})
 	t.Fault(nemesis.Event{ID: 1, Fault: "isolate-leader", Phase: nemesis.Install, End: at(7.31), Leaders: []string{"n2"},
-		Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{"n2"}}})
+		Result: nemesis.ResultInstalled, Targets: []string{"n2"}})
 	t.Leader(runner.Leadership{At: at(8.4), Node: "n5", Term: 2})
 	t.Progress(runner.Progress{Now: at(8.6), Left: at(61), OK: 900, Rate: 100, Leader: "n5", Term: 2,
 		Fault: "isolate-leader n2"})
 	t.Progress(runner.Progress{Now: at(12), Left: at(57.6), OK: 12345, Fail: 3, Info: 6, Rate: 187.6,
 		Fault: "isolate-leader n2"})
 	t.Fault(nemesis.Event{ID: 1, Fault: "isolate-leader", Phase: nemesis.Heal, End: at(12.2),
-		Outcome: nemesis.Outcome{Result: nemesis.ResultHealed, Targets: []string{"n2"}}})
+		Result: nemesis.ResultHealed, Targets: []string{"n2"}})
 	t.Fault(nemesis.Event{ID: 2, Fault: "pause-leader", Phase: nemesis.Install, End: at(14),
-		Outcome: nemesis.Outcome{Result: nemesis.ResultSkipped, Reason: "nobody leads"}})
+		Result: nemesis.ResultSkipped, Reason: "nobody leads"})
 	t.Note(at(20), "n2 exited unexpectedly: exit status 2")
 	t.Step(runner.Step{Name: "wait to settle", Detail: "n1 knows no leader in term 9", State: runner.StepFailed,
 		Took: at(15)})

@@ -55,7 +55,7 @@ func TestAFaultCountsForTheRoleOfItsTargets(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := nemesis.Event{ID: 1, Fault: c.fault, Phase: nemesis.Install, Start: ms(5000), End: ms(5100), Leaders: c.leaders,
-				Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{"n1"}, Aim: c.aim}}
+				Result: nemesis.ResultInstalled, Targets: []string{"n1"}, Aim: c.aim}
 			faults := []record.Fault{Installed(e)}
 			aim(faults, []nemesis.Event{e}, c.seen)
 			require.Equal(t, c.missed, faults[0].Missed)
@@ -69,7 +69,7 @@ func TestAFaultCountsForTheRoleOfItsTargets(t *testing.T) {
 // Only healing shows whether a held message arrives. Catches a fault that counts although none did.
 func TestAFaultThatHealingShowsAsUntestedDoesNotCount(t *testing.T) {
 	install := nemesis.Event{ID: 1, Fault: "late-after-restart", Phase: nemesis.Install,
-		Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{"n1"}}}
+		Result: nemesis.ResultInstalled, Targets: []string{"n1"}}
 	other, heal := install, install
 	other.ID = 2
 	heal.Phase, heal.Outcome = nemesis.Heal, nemesis.Outcome{Result: nemesis.ResultHealed, Untested: "delivered nothing"}

@@ -14,7 +14,7 @@ import (
 
 func TestAFailureAfterAnUncommonLossHasANote(t *testing.T) {
 	notes := func(options string, lost cluster.LostData, failures ...checker.Failure) []string {
-		kill := nemesis.Event{Outcome: nemesis.Outcome{Processes: map[string]cluster.ProcessState{"n1": {Lost: &lost}}}}
+		kill := nemesis.Event{Processes: map[string]cluster.ProcessState{"n1": {Lost: &lost}}}
 		info := rundir.Info{Options: []byte(options), ImageFailures: []rundir.ImageFailure{{Events: []nemesis.Event{kill}}}}
 		report := checker.Report{Scope: &record.Scope{}, DistinctFailures: failures}
 		noteStrictDisks(rundir.Record{Info: info}, &report)

@@ -36,8 +36,8 @@ func TestTheIncidentsOfImagesAreJudgedAgain(t *testing.T) {
 		record.Inconclusive: {Kind: record.IncidentExit, Node: "n1", At: 9, Exit: &record.Exit{Status: "signal: killed"}},
 		record.Unavailable:  {Kind: record.IncidentDeadline, At: 9},
 	} {
-		image := rundir.ImageFailure{Failure: checker.Failure{Signature: "stored", Verdict: record.Violation,
-			Proof: []string{"?"}},
+		image := rundir.ImageFailure{Signature: "stored", Verdict: record.Violation,
+			Proof:  []string{"?"},
 			Trials: []imagetrial.Record{{Events: []nemesis.Event{{ID: 7}}, Incidents: []record.Incident{incident}}}}
 		text, err := json.Marshal(rundir.Info{Schema: rundir.Schema, ImageFailures: []rundir.ImageFailure{image},
 			Findings: []record.Reason{image.Reason()}})

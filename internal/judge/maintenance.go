@@ -17,7 +17,7 @@ import (
 func addMaintenance(f *record.Fault, e nemesis.Event) {
 	for _, c := range e.Maintenance {
 		if !c.Unsent && e.Combination == nil { // the faults of a combination explain a refusal
-			f.Maintenance = append(f.Maintenance, record.MaintenanceCall{Span: record.Span{From: c.Start, To: c.End},
+			f.Maintenance = append(f.Maintenance, record.MaintenanceCall{From: c.Start, To: c.End,
 				Operation: catalogue.Recorded(e).Maintenance, Node: c.Node, Succeeded: c.Outcome == history.OK,
 				Error: c.Error, Retry: c.Retry, NoEffect: c.NoEffect})
 		}

@@ -14,12 +14,12 @@ import (
 
 func TestBlockingMaintenanceIsExcusedUntilItsTimeout(t *testing.T) {
 	const s = time.Second
-	f := Installed(nemesis.Event{ID: 1, Fault: "compact+load", Phase: nemesis.Install, Outcome: nemesis.Outcome{
+	f := Installed(nemesis.Event{ID: 1, Fault: "compact+load", Phase: nemesis.Install,
 		Result: nemesis.ResultInstalled, Targets: []string{"n1"}, Maintenance: []nemesis.MaintenanceCall{
 			{Start: 0, End: 2 * s, Outcome: history.Fail, MayBlock: 5 * s},
 			{Start: 10 * s, End: 30 * s, Outcome: history.Info, MayBlock: 5 * s},
 			{Start: 40 * s, End: 50 * s, Outcome: history.OK},
-		}}})
+		}})
 	timeline := excuses.Build(record.Evidence{Faults: []record.Fault{f},
 		Plan: []record.Plan{{Fault: f.Name, KeepsQuorum: true}}}, excuses.Limits{})
 	require.Equal(t, []record.Span{{From: 2 * s, To: 10 * s}, {From: 15 * s, To: 60 * s}},
@@ -49,7 +49,7 @@ func TestABlockedFollowerExcusesOnlyItself(t *testing.T) {
 		"shards":        {[]string{"n2"}, append(roles(2), record.Observation{Node: "n3", Of: []string{"a"}}), false},
 	} {
 		e := nemesis.Event{ID: 1, Fault: "compact+load", Phase: nemesis.Install,
-			Outcome: nemesis.Outcome{Targets: c.blocked[:1]}}
+			Targets: c.blocked[:1]}
 		for _, node := range c.blocked {
 			e.Result, e.Maintenance = nemesis.ResultInstalled, append(e.Maintenance,
 				nemesis.MaintenanceCall{Node: node, Start: call.From, End: call.To, Outcome: history.OK, MayBlock: time.Minute})

@@ -23,9 +23,9 @@ func TestAnActionOfARoundIsNeitherSkippedNorTested(t *testing.T) {
 }
 
 func TestHeldMessagesAreAnActionOnTheirReceiver(t *testing.T) {
-	held := nemesis.Event{Fault: player.CombinationFault, Phase: nemesis.Install}
-	held.Outcome = nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{"n2"},
-		Connections: &nemesis.Connections{Catches: []cluster.Catch{{Link: cluster.Link{From: "n3", To: "n1"}}}}}
+	held := nemesis.Event{Fault: player.CombinationFault, Phase: nemesis.Install,
+		Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{"n2"},
+			Connections: &nemesis.Connections{Catches: []cluster.Catch{{From: "n3", To: "n1"}}}}}
 	var round record.Fault
 	addActions(&round, []nemesis.ScriptAction{{Name: nemesis.HoldMessages, Install: held}})
 	require.Equal(t, "[hold-messages n1 (some connections n3 → n1)]",

@@ -13,8 +13,8 @@ import (
 
 func TestFaultsThatReachedOnlyClientsAreNamed(t *testing.T) {
 	reset := func(fault, from string, worked bool) nemesis.Event {
-		return nemesis.Event{Fault: fault, Outcome: nemesis.Outcome{Connections: &nemesis.Connections{
-			Catches: []cluster.Catch{{Action: cluster.Reset, Link: cluster.Link{From: from, To: "n1"}, SenderGone: worked}}}}}
+		return nemesis.Event{Fault: fault, Connections: &nemesis.Connections{
+			Catches: []cluster.Catch{{Action: cluster.Reset, From: from, To: "n1", SenderGone: worked}}}}
 	}
 	require.Equal(t, []string{"b"}, reachedOnlyClients([]nemesis.Event{reset("a", cluster.Clients, true),
 		reset("a", "n2", true), reset("b", cluster.Clients, true), reset("b", "n2", false)}))

@@ -191,8 +191,8 @@ func TestANewProcessMayHaveBeenSeenBeforeItsScriptEnds(t *testing.T) {
 	events := playBuiltIn(t, "kill-isolated-leader")
 	restarted := events[1].Processes["n1"]
 	events[1].Parts[1].Heal = nemesis.Event{Fault: "kill-node", Phase: nemesis.Heal, End: events[1].End,
-		Outcome: nemesis.Outcome{Result: nemesis.ResultHealed, Processes: events[1].Processes}}
-	seen := nemesis.Event{ID: 2, Outcome: nemesis.Outcome{Processes: map[string]cluster.ProcessState{"n1": restarted}}}
+		Result: nemesis.ResultHealed, Processes: events[1].Processes}
+	seen := nemesis.Event{ID: 2, Processes: map[string]cluster.ProcessState{"n1": restarted}}
 	run := proof.Run{Members: threeMembers}
 	require.Empty(t, proof.Examine([]nemesis.Event{events[0], seen, events[1]}, run))
 	require.NotEmpty(t, proof.Examine([]nemesis.Event{seen, events[0], events[1]}, run), "it is an old process")

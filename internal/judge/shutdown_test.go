@@ -26,7 +26,7 @@ func TestAStallExplainsNoHungShutdown(t *testing.T) {
 		{"timeout", nil, false, false},
 	} {
 		f := Installed(nemesis.Event{Fault: "stop-leader", Start: 1e9, End: 5e9,
-			Outcome: nemesis.Outcome{Result: nemesis.ResultIndeterminate, Reason: c.reason, HungShutdown: c.hung}})
+			Result: nemesis.ResultIndeterminate, Reason: c.reason, HungShutdown: c.hung})
 		e := record.Evidence{Faults: []record.Fault{f}}
 		if c.stall {
 			e.Stalls = []record.Span{{From: f.Begun, To: f.From}}
@@ -42,7 +42,7 @@ func TestAProgramThatCanStopMustNotHang(t *testing.T) {
 	} {
 		reasons := func(check rundir.CheckOptions, other string, at time.Duration, clean bool) []record.Reason {
 			events := []nemesis.Event{{ID: 1, Fault: fault, Start: 2e9, End: 5e9, Outcome: hung}, {ID: 2, Fault: other,
-				Start: at, End: at, Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled, CleanShutdown: clean}}}
+				Start: at, End: at, Result: nemesis.ResultInstalled, CleanShutdown: clean}}
 			return hungShutdowns(record.Evidence{Plan: []record.Plan{{Fault: fault, Optional: true}},
 				Faults: []record.Fault{Installed(events[0]), Installed(events[1])}}, events, check)
 		}

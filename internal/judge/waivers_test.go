@@ -62,8 +62,8 @@ func TestWaiversSetEachKeyOnce(t *testing.T) {
 
 func TestDroppedChangesAndLaggingLearnersAreDoubts(t *testing.T) {
 	events := []nemesis.Event{
-		{ID: 1, Fault: "readd", Outcome: nemesis.Outcome{Result: nemesis.ResultSkipped, DroppedChanges: []string{"a", "b"}}},
-		{ID: 2, Fault: reconfig.ChangeRoles, Outcome: nemesis.Outcome{LaggingLearners: "n4 does not respond"}},
+		{ID: 1, Fault: "readd", Result: nemesis.ResultSkipped, DroppedChanges: []string{"a", "b"}},
+		{ID: 2, Fault: reconfig.ChangeRoles, LaggingLearners: "n4 does not respond"},
 	}
 	reasons := membershipDoubts(record.Evidence{}, events)
 	require.Len(t, reasons, 2)

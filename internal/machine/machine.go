@@ -159,7 +159,7 @@ func read(dir, file string) string {
 func numbersAfter(text, prefix string) (numbers []uint64) {
 	for line := range strings.Lines(text) {
 		if rest, found := strings.CutPrefix(line, prefix); found {
-			for _, word := range strings.Fields(rest) {
+			for word := range strings.FieldsSeq(rest) {
 				if n, err := strconv.ParseUint(word, 10, 64); err == nil {
 					numbers = append(numbers, n)
 				}

@@ -102,7 +102,7 @@ func (c connectionFault) install(ctx context.Context, s *nemesis.Scene) (nemesis
 	if err := nemesis.Claim(s.View, nemesis.Resource{Kind: nemesis.TheProcess, Node: node}); err != nil {
 		return nil, nemesis.Skipped(err)
 	}
-	traps := &primitive.TrapSet{Executor: nemesis.Executor{Cluster: s.Cluster}, Network: s.Cluster.(cluster.Interceptor),
+	traps := &primitive.TrapSet{Cluster: s.Cluster, Network: s.Cluster.(cluster.Interceptor),
 		Set: c.party.only(c.traps(s, node))}
 	outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{node}}
 	err := traps.Arm(ctx, s.View)

@@ -28,7 +28,7 @@ type trapping struct {
 	before []string
 }
 
-func newTrapping() *trapping { return &trapping{electing: electing{Cluster: fakecluster.New(5)}} }
+func newTrapping() *trapping { return &trapping{Cluster: fakecluster.New(5)} }
 
 func (*trapping) Intercepts(context.Context) error { return nil }
 

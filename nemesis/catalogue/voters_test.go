@@ -71,7 +71,7 @@ func TestKillVotersArrangesTwoElections(t *testing.T) {
 	for seed := range uint64(10) {
 		synctest.Test(t, func(t *testing.T) {
 			size, abstain := 3+int(seed%5), seed >= 5
-			c := &voting{electing: electing{Cluster: fakecluster.New(size), noSuccessor: true}, abstain: abstain,
+			c := &voting{Cluster: fakecluster.New(size), noSuccessor: true, abstain: abstain,
 				armed: map[string]time.Time{}}
 			fault, _ := catalogue.Find("kill-voters")
 			active, installed := fault.Install(t.Context(), c, c, rand.New(rand.NewPCG(seed, 1)))

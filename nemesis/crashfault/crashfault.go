@@ -113,7 +113,7 @@ func (c Config) fault() nemesis.Fault {
 // TriggeredBy returns a fault that takes an action at the crash points that install provokes. See [CrashFault.During].
 func TriggeredBy(t crashpoint.Trigger, action string,
 	install func(context.Context, Config, *nemesis.Scene) (nemesis.Installed, nemesis.Outcome)) nemesis.Fault {
-	return Config{Action: action, crashOptions: crashOptions{Trigger: t}, instead: install}.fault()
+	return Config{Action: action, Trigger: t, instead: install}.fault()
 }
 
 // install implements Fault.Do.

@@ -60,7 +60,7 @@ type crashInjection struct {
 
 func newCrashInjection(c Config, s *nemesis.Scene) *crashInjection {
 	c.Coverage = cmp.Or(c.Coverage, new(crashpoint.Coverage))
-	r := &crashInjection{Config: c, Executor: nemesis.Executor{Cluster: s.Cluster}, scene: s,
+	r := &crashInjection{Config: c, Cluster: s.Cluster, scene: s,
 		points: s.Cluster.(crashpoint.Cluster)}
 	r.order, r.atLeader = nemesis.Shuffled(nemesis.IDs(s.Cluster), s.Rand), s.Rand.IntN(2) == 0
 	if s.Prefer != "" {

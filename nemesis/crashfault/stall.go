@@ -74,7 +74,7 @@ func (s stalledCall) Heal(ctx context.Context) nemesis.Outcome {
 var StallPoint = newStallPoint()
 
 func newStallPoint() nemesis.Fault {
-	f := Config{Action: "stall", crashOptions: crashOptions{Trigger: crashpoint.Load}}.fault()
+	f := Config{Action: "stall", Trigger: crashpoint.Load}.fault()
 	f.Name, f.Strategy, f.Minimum, f.Value, f.Stalls = "stall-point", primitive.StalledDisk, 3, nemesis.Value{}, true
 	f.Summary = "block one of the program's file operations while the rest of the node runs; the call proceeds later"
 	f.Details = "It chooses among the kinds of calls that the nodes have made, so rare calls, such as those of a " +

@@ -101,7 +101,7 @@ const pageWidth = 100
 func bullet(b *strings.Builder, text string) {
 	width := 1
 	b.WriteString("*")
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		if width+1+len(word) > pageWidth {
 			b.WriteString("\n ")
 			width = 1

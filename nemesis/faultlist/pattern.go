@@ -3,6 +3,7 @@ package faultlist
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -12,8 +13,8 @@ var atCrashPoint = regexp.MustCompile(`^\s*-?[\w-]+@(\w+) `)
 // withPatternHint extends the error for the last of the items if a crash point's pattern may have caused it. A pasted
 // log line or path often has characters that end a pattern, and the error is then about what follows them.
 func withPatternHint(err error, items []string) error {
-	for at := len(items) - 1; at >= 0; at-- {
-		found := atCrashPoint.FindStringSubmatch(items[at])
+	for at, item := range slices.Backward(items) {
+		found := atCrashPoint.FindStringSubmatch(item)
 		if found == nil {
 			continue
 		}

@@ -118,7 +118,7 @@ func (p *player) cutLinks(ctx context.Context, targets []string, links []cluster
 		if services := cluster.TraitsOf(on).Services; len(services) > 0 {
 			on = nemesis.WithServices{Cluster: on, Partitioner: network, Services: services}
 		}
-		n.partition = &nemesis.Partition{Executor: nemesis.Executor{Cluster: on}, Network: network, Nodes: nemesis.IDs(on)}
+		n.partition = &nemesis.Partition{Cluster: on, Network: network, Nodes: nemesis.IDs(on)}
 	}
 	p.disturb()
 	all := n.partition

@@ -131,7 +131,7 @@ func (t *TrapSet) Heal(ctx context.Context) nemesis.Outcome {
 
 // NewTrap returns a trap for the data from one party to another, which lets a few random packets pass.
 func NewTrap(s *nemesis.Scene, action cluster.TrapAction, from, to string, most int) cluster.Trap {
-	return cluster.Trap{Action: action, Link: cluster.Link{From: from, To: to}, Most: most, Skip: s.Rand.IntN(4)}
+	return cluster.Trap{Action: action, From: from, To: to, Most: most, Skip: s.Rand.IntN(4)}
 }
 
 // ClientTraps returns traps for the requests to every node. Most are at one node, which may be the only one to serve.

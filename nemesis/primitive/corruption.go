@@ -58,7 +58,7 @@ func corruptingAtRest(how nemesis.Spoil, f nemesis.Fault) nemesis.Fault {
 		if err != nil {
 			return nil, nemesis.Skipped(err)
 		}
-		d := &damaged{Executor: nemesis.Executor{Cluster: s.Cluster}, scene: s, disk: s.Cluster.(cluster.DiskCopier),
+		d := &damaged{Cluster: s.Cluster, scene: s, disk: s.Cluster.(cluster.DiskCopier),
 			node: node}
 		outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{node}}
 		down, after, err := KillNodes(ctx, s.Cluster, outcome.Targets)

@@ -83,7 +83,7 @@ func (d degradation) install(ctx context.Context, s *nemesis.Scene) (nemesis.Ins
 		}
 		links = nemesis.Between(targets, nemesis.Without(nodes, targets...))
 	}
-	b := &degradedLinks{Executor: nemesis.Executor{Cluster: c}, of: of, links: links,
+	b := &degradedLinks{Cluster: c, of: of, links: links,
 		others: nemesis.LinksWithout(nemesis.AllLinks(nodes), links)}
 	network, left := c.(cluster.Degrader), slices.Clone(links) // left holds the links that may still be degraded
 	outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: targets, Links: links, Degradation: &of}

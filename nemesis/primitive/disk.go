@@ -307,7 +307,7 @@ func (b Broken) start(ctx context.Context) error {
 
 // BrokenNode gives access to the disk and the clock of a node.
 func BrokenNode(s *nemesis.Scene, node string) Broken {
-	return Broken{Executor: nemesis.Executor{Cluster: s.Cluster}, Breaker: s.Cluster.(cluster.Breaker), Node: node}
+	return Broken{Cluster: s.Cluster, Breaker: s.Cluster.(cluster.Breaker), Node: node}
 }
 
 // DiskFaults lists the faults that break the disk of a running node.

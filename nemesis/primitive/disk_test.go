@@ -17,7 +17,7 @@ func TestANodeWithABrokenDiskMayRestartSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := slowRestarts{fakecluster.New(3)}
 		require.NoError(t, c.Kill(t.Context(), "n1"))
-		require.NoError(t, Broken{Executor: nemesis.Executor{Cluster: c}, Node: "n1"}.start(t.Context()))
+		require.NoError(t, Broken{Cluster: c, Node: "n1"}.start(t.Context()))
 	})
 }
 

@@ -43,7 +43,7 @@ func (m *machines) ExitLine(string) string        { return "" }
 
 // Command stands in for the scripts of no-space. A node whose disk is full dies.
 func (m *machines) Command(ctx context.Context, node string, command func(cluster.Launch) []string) (string, error) {
-	words := command(cluster.Launch{Member: cluster.Member{ID: node}, Kept: "/run/kept"})
+	words := command(cluster.Launch{ID: node, Kept: "/run/kept"})
 	switch {
 	case words[3] != "/run":
 		return "", errors.New("it is to act on the run's folder")

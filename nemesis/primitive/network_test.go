@@ -17,7 +17,7 @@ import (
 // one datagram was lost.
 func TestProbesProveOnlyTheirLinks(t *testing.T) {
 	for received := range 6 {
-		probes := []cluster.Probe{{Link: cluster.Link{From: "n1", To: "n2"}, Sent: 5, Received: received}}
+		probes := []cluster.Probe{{From: "n1", To: "n2", Sent: 5, Received: received}}
 		carries := func(is bool) func(cluster.Link) bool { return func(cluster.Link) bool { return is } }
 		require.Equal(t, received == 0, nemesis.WrongProbe(probes, carries(false)) == nil, received)
 		require.Equal(t, received > 2, nemesis.WrongProbe(probes, carries(true)) == nil, received)

@@ -13,9 +13,9 @@ import (
 // Isolating partitions each target from every other node.
 var Isolating = Action{
 	does: "isolate", did: "isolated",
-	Fault: nemesis.Fault{Class: nemesis.ClassNetwork, Groups: nemesis.PartitionGroups, Proof: nemesis.CutProof,
-		Uses:  []nemesis.Ability{nemesis.ToCut},
-		Takes: []nemesis.Resource{nemesis.ClaimLinks}},
+	Class: nemesis.ClassNetwork, Groups: nemesis.PartitionGroups, Proof: nemesis.CutProof,
+	Uses:  []nemesis.Ability{nemesis.ToCut},
+	Takes: []nemesis.Resource{nemesis.ClaimLinks},
 	Hit: func(ctx context.Context, c cluster.Cluster, targets []string) (nemesis.Installed, nemesis.Outcome) {
 		return nemesis.CutLinks(ctx, c, targets, nemesis.IsolatingLinks(nemesis.IDs(c), targets))
 	},

@@ -12,8 +12,8 @@ import (
 // Freezing pauses the processes of the targets. Healing resumes them where they stopped.
 var Freezing = Action{
 	does: "pause", did: "paused",
-	Fault: nemesis.Fault{Class: nemesis.ClassProcess, Groups: []string{"process"}, Proof: nemesis.PauseProof, Halts: true,
-		Evidence: []nemesis.Evidence{nemesis.OfFreezing}, Uses: []nemesis.Ability{nemesis.ToFreeze}},
+	Class: nemesis.ClassProcess, Groups: []string{"process"}, Proof: nemesis.PauseProof, Halts: true,
+	Evidence: []nemesis.Evidence{nemesis.OfFreezing}, Uses: []nemesis.Ability{nemesis.ToFreeze},
 	Hit: func(ctx context.Context, c cluster.Cluster, targets []string) (nemesis.Installed, nemesis.Outcome) {
 		m, processes := nemesis.Executor{Cluster: c}, c.(cluster.Pauser)
 		outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: targets}

@@ -45,7 +45,7 @@ func upgradeTo(name string) nemesis.Fault {
 			return nil
 		},
 		Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-			u := &upgraded{Executor: nemesis.Executor{Cluster: s.Cluster}, scene: s,
+			u := &upgraded{Cluster: s.Cluster, scene: s,
 				processes: s.Cluster.(cluster.Upgrader), to: name,
 				nodes: inTurn(s), first: map[string]string{}, runs: map[string]nemesis.Binary{}}
 			u.By, u.Rests = u.Executor, nemesis.DrawRhythm(s.Rand).Ups
@@ -267,8 +267,7 @@ func (u *upgraded) back(ctx context.Context) error {
 			break
 		}
 		err := u.switchProgram(ctx, node, "")
-		var refused *formatError
-		if errors.As(err, &refused) {
+		if refused, ok := errors.AsType[*formatError](err); ok {
 			u.oneWay = refused.words
 		} else if err != nil {
 			return err

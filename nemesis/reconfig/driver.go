@@ -83,7 +83,7 @@ type reconfiguration struct {
 }
 
 func newReconfiguration(s *nemesis.Scene, name string) *reconfiguration {
-	return &reconfiguration{Executor: nemesis.Executor{Cluster: s.Cluster}, adminClients: newAdminClients(s), name: name,
+	return &reconfiguration{Cluster: s.Cluster, adminClients: newAdminClients(s), name: name,
 		scene: s, grower: s.Cluster.(cluster.Grower), original: nemesis.IDs(s.Cluster), lead: map[string]time.Duration{}}
 }
 

@@ -159,7 +159,7 @@ type ActiveChange struct {
 
 // NewActiveChange returns one that has changed nothing yet. Healing it restores the members before.
 func NewActiveChange(s *nemesis.Scene, by cluster.Administered, before []string) *ActiveChange {
-	return &ActiveChange{Executor: nemesis.Executor{Cluster: s.Cluster}, scene: s, API: by,
+	return &ActiveChange{Cluster: s.Cluster, scene: s, API: by,
 		nodes:  s.Cluster.(cluster.Grower),
 		Before: before}
 }

@@ -49,7 +49,7 @@ var OldCopy = nemesis.Fault{
 		if err != nil {
 			return nil, nemesis.Skipped(err)
 		}
-		o := &outdated{Executor: nemesis.Executor{Cluster: s.Cluster}, scene: s, disk: s.Cluster.(cluster.DiskCopier),
+		o := &outdated{Cluster: s.Cluster, scene: s, disk: s.Cluster.(cluster.DiskCopier),
 			node: node}
 		outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{node}}
 		copied, err := o.copy(ctx)

@@ -122,7 +122,7 @@ func ProveQuorum(ctx context.Context, s *nemesis.Scene, before, voters []string,
 	cutAt, begun := time.Now(), s.Elapsed()
 	if apart := nemesis.Without(nodes, proof.Connected...); len(apart) > 0 {
 		links := nemesis.IsolatingLinks(nodes, apart)
-		p := &nemesis.Partition{Executor: nemesis.Executor{Cluster: s.Cluster},
+		p := &nemesis.Partition{Cluster: s.Cluster,
 			Network: s.Cluster.(cluster.Partitioner), Nodes: nodes,
 			Targets: apart, Links: links, Left: links}
 		held.Now = p

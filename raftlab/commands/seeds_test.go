@@ -13,7 +13,7 @@ import (
 // These seeds accused a correct node, or found a bug in it. A change to the simulator gives a seed another run, which
 // must pass as well.
 func TestSeedsThatFailedOnce(t *testing.T) {
-	f := shrinkFlags{SweepFlags: SweepFlags{Options: sweep.Options{Ops: sweep.DefaultOps, Seeds: 1}}}
+	f := shrinkFlags{Options: sweep.Options{Ops: sweep.DefaultOps, Seeds: 1}}
 	f.define(pflag.NewFlagSet("", pflag.ContinueOnError))
 	_, err := f.Parse()
 	require.NoError(t, err)

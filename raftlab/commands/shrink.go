@@ -43,7 +43,7 @@ type shrinkFlags struct {
 }
 
 func (h Host) newShrink() *cobra.Command {
-	f := shrinkFlags{host: h, SweepFlags: SweepFlags{Options: sweep.Options{Ops: sweep.DefaultOps}}}
+	f := shrinkFlags{host: h, Options: sweep.Options{Ops: sweep.DefaultOps}}
 	cmd := &cobra.Command{
 		Use:   "shrink [FILE]",
 		Short: "Minimize a failing simulation or scenario",
@@ -197,7 +197,7 @@ func cutDown(failures []found, o shrink.Options, deadline time.Time) (result shr
 func (f *shrinkFlags) cutFaults(t *terminal.Terminal, from found) error {
 	if f.json {
 		return json.NewEncoder(os.Stdout).Encode(shrink.Report{Source: from.source, Run: from.run,
-			Shrunk: shrink.Shrunk{Lines: []string{}, Check: from.check, Text: from.text, Before: len(from.lines)}})
+			Lines: []string{}, Check: from.check, Text: from.text, Before: len(from.lines)})
 	}
 	t.Printf("%s\n\n", from.text)
 	t.Wrapf("No scenario reproduces this failure, because time does not pass by itself in a scenario.")

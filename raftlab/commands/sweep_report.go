@@ -103,7 +103,7 @@ func opening(r sweep.Result, verdict record.Verdict) answers.Answers {
 	}
 	if title != "" {
 		a.Headline = title
-		a.Failure = &answers.Failure{Failure: checker.Failure{Title: title, Verdict: verdict}}
+		a.Failure = &answers.Failure{Title: title, Verdict: verdict}
 	}
 	return a
 }

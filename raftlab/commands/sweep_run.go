@@ -47,7 +47,7 @@ type Sweep struct {
 // Run executes the sweep. progress may be nil.
 func (s Sweep) Run(ctx context.Context, progress func(sweep.Result)) (SweepReport, error) {
 	r := SweepReport{Verdict: record.Inconclusive, Reasons: []string{series.Unfinished}, shrink: s.ShrinkCommand,
-		Result: sweep.Result{First: s.Options.First}, again: s.RepeatCommand}
+		First: s.Options.First, again: s.RepeatCommand}
 	// The checkers must detect known violations before their verdicts can be trusted.
 	if err := checker.Canary(); err != nil {
 		return r, fmt.Errorf("the checkers failed their self-test: %w", err)

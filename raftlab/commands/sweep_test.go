@@ -63,7 +63,7 @@ func TestOnlyDefaultRunsMustReachEveryEvent(t *testing.T) {
 		"": true, "--store=memory": true, "--nodes=3": false, "--ops=100": false, "--store=pebble": false,
 		"--workload=set": false, "--faults=network": false,
 	} {
-		f := shrinkFlags{SweepFlags: SweepFlags{Options: sweep.Options{Ops: sweep.DefaultOps, Seeds: 1}}}
+		f := shrinkFlags{Options: sweep.Options{Ops: sweep.DefaultOps, Seeds: 1}}
 		flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 		f.define(flags)
 		require.NoError(t, flags.Parse(strings.Fields(arguments)))

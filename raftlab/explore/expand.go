@@ -190,8 +190,8 @@ func (w *worker) step(s *state, m move, f *effect, to uint32, out []uint32, fres
 	was, is := x.nodes.at(s.nodes[m.place]), x.nodes.at(to)
 	x.setNode(c, m.place, to)
 	if is.core.Term() != was.core.Term() || is.core.Role() != was.core.Role() {
-		for i := len(c.messages) - 1; i >= 0; i-- {
-			if x.messages.at(c.messages[i]).to == m.place && w.spent(c, c.messages[i]) {
+		for i, v := range slices.Backward(c.messages) {
+			if x.messages.at(v).to == m.place && w.spent(c, v) {
 				x.removeMessage(c, i)
 			}
 		}

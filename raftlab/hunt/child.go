@@ -43,12 +43,11 @@ func runBounded(ctx context.Context, limit time.Duration, program string, argume
 	process.LimitTime(run.Process, limit)
 	err = run.Wait()
 	used = run.ProcessState.UserTime() + run.ProcessState.SystemTime()
-	var exit *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
 		err = ctx.Err()
 	case run.ProcessState.ExitCode() >= 0 || process.Aborted(run.ProcessState):
-		if errors.As(err, &exit) {
+		if _, ok := errors.AsType[*exec.ExitError](err); ok {
 			err = nil
 		}
 	case bounded.Err() != nil || used > limit*3/4:

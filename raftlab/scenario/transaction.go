@@ -18,7 +18,7 @@ type written struct {
 // writes parses the writes and deletes of one request. The first verb has already been consumed.
 func (p *parser) writes(verb string) (all []written) {
 	for {
-		one := written{Action: fsm.Action{Do: fsm.Put}}
+		one := written{Do: fsm.Put}
 		one.Key = p.word("a key")
 		switch verb {
 		case "write":

@@ -42,7 +42,7 @@ func places(w []string) (at []int) {
 
 // isNodes reports whether a word is a list of nodes.
 func isNodes(word string) bool {
-	for _, one := range strings.Split(strings.TrimSuffix(word, ","), ",") {
+	for one := range strings.SplitSeq(strings.TrimSuffix(word, ","), ",") {
 		if _, err := strconv.ParseUint(strings.TrimPrefix(one, "raft-"), 10, 8); err != nil {
 			return false
 		}
@@ -58,7 +58,7 @@ func rename(line string, to func(int) int) (renamed string, ok bool) {
 		head, rest, dotted := strings.Cut(w[at], ".")
 		more := strings.HasSuffix(head, ",")
 		var kept []string
-		for _, one := range strings.Split(strings.TrimSuffix(head, ","), ",") {
+		for one := range strings.SplitSeq(strings.TrimSuffix(head, ","), ",") {
 			number, raft := strings.CutPrefix(one, "raft-")
 			n, _ := strconv.Atoi(number)
 			if n = to(n); n < 0 {

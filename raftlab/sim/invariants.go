@@ -144,8 +144,7 @@ func (w *World) broken(err error) {
 	if err == nil || w.failure != nil || w.options.Unchecked {
 		return
 	}
-	var violation *invariant.Violation
-	if errors.As(err, &violation) {
+	if violation, ok := errors.AsType[*invariant.Violation](err); ok {
 		w.fail(violation.Invariant, "%s", violation.Text)
 		return
 	}

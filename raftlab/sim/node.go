@@ -133,7 +133,7 @@ func (w *World) start(n *node) error {
 	n.life++
 	n.processes++
 	w.pids++
-	n.process = process{pid: w.pids, judged: judged{wouldVote: map[raft.NodeID]bool{n.id: true}}}
+	n.process = process{pid: w.pids, wouldVote: map[raft.NodeID]bool{n.id: true}}
 	n.begin()
 	n.killed, n.snapshots = false, w.operators.snapshots
 	state, err := n.disk.Load()

@@ -47,7 +47,7 @@ func TestAPairLivesWithItsSession(t *testing.T) {
 		c := putPair(7, sequence, sequence)
 		done := []fsm.Done{{Do: fsm.RemoveSpan, Removed: removed}, {Do: fsm.Put}, {Do: fsm.Put}}
 		o := fsm.Outcome{Held: true, Actions: done}
-		return p.applyResponse(&c, &replica.Result{Result: fsm.Result{Value: o.Encode()}}) == ""
+		return p.applyResponse(&c, &replica.Result{Value: o.Encode()}) == ""
 	}
 	require.True(t, putting(1, 0))
 	require.False(t, putting(2, 1))

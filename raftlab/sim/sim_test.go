@@ -162,8 +162,8 @@ func (g *game) judge() error {
 
 func ordinary(seed uint64) rules {
 	return rules{
-		Options: Options{Seed: seed, Nodes: 5, Trouble: Troubles()},
-		ops:     500, rate: 200, faults: faultsOn(5), windows: 5,
+		Seed: seed, Nodes: 5, Trouble: Troubles(),
+		ops: 500, rate: 200, faults: faultsOn(5), windows: 5,
 	}
 }
 
@@ -528,8 +528,8 @@ func (b mutedBus) Send(from, to raft.NodeID, m raft.Message, onResponse func(raf
 func BenchmarkRun(b *testing.B) {
 	for i := range b.N {
 		r := rules{
-			Options: Options{Seed: uint64(i), Nodes: 5, Trouble: Troubles()},
-			ops:     2000, rate: 200, faults: faultsOn(5), windows: 10,
+			Seed: uint64(i), Nodes: 5, Trouble: Troubles(),
+			ops: 2000, rate: 200, faults: faultsOn(5), windows: 10,
 		}
 		require.NoError(b, play(b, r).world.Err())
 	}

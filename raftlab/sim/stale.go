@@ -85,9 +85,9 @@ func (p *staleReads) skip(to uint64) {
 // as returns a key's version at a log index.
 func (p *staleReads) as(key string, index uint64) (v version) {
 	versions := p.values[key]
-	for i := len(versions) - 1; i >= 0; i-- {
-		if versions[i].index <= index {
-			return versions[i]
+	for _, version := range slices.Backward(versions) {
+		if version.index <= index {
+			return version
 		}
 	}
 	return version{}

@@ -13,8 +13,8 @@ import (
 // reachedOnce returns a sim.Reached with every counter set to 1.
 func reachedOnce() (r sim.Reached) {
 	of := reflect.ValueOf(&r).Elem()
-	for i := range of.NumField() {
-		of.Field(i).SetInt(1)
+	for _, field := range of.Fields() {
+		field.SetInt(1)
 	}
 	return r
 }

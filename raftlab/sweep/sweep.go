@@ -190,7 +190,7 @@ func (s *sweep) watch(ctx context.Context, seed uint64) outcome {
 			waits = process.Time()-used < s.patience() && time.Since(begun) < mostStarved*s.patience()
 		}
 	}
-	out := outcome{Result: Result{First: seed, Runs: 1}, stuck: true}
+	out := outcome{First: seed, Runs: 1, stuck: true}
 	out.fails(Failure{
 		Seed: seed, Verdict: record.Violation, Check: runner.NameProcesses, Run: s.shape(seed).Command(),
 		Text: fmt.Sprintf("The run is stuck: a node did not finish its step within %v.", s.patience()),

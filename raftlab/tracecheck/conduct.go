@@ -255,7 +255,7 @@ func (c *Checker) start(n *node, a actionlog.Action) {
 		commit: known, base: n.base, based: first, spoken: n.spoken, place: n.place, votes: map[raft.NodeID]bool{},
 		saved: a.Term, saves: n.saves, joined: n.joined, upstreams: a.Upstreams,
 		asked: map[question]*request{}, sent: map[uint64]moment{}, reads: map[string][]read{},
-		timing: timing{electionTicks: uint64(a.ElectionTicks), drift: uint64(a.LeaseDrift), indexes: map[uint64]uint64{}},
+		electionTicks: uint64(a.ElectionTicks), drift: uint64(a.LeaseDrift), indexes: map[uint64]uint64{},
 	}
 	if a.Configuration != nil {
 		fresh.members = *a.Configuration

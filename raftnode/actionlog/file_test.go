@@ -50,8 +50,8 @@ func TestTheSchemaIsTheDocumentedOne(t *testing.T) {
 	page, err := os.ReadFile("../../docs/node/action-log.md")
 	require.NoError(t, err)
 	for _, of := range []reflect.Type{reflect.TypeFor[Action](), reflect.TypeFor[Message](), reflect.TypeFor[Run]()} {
-		for i := range of.NumField() {
-			field, _, _ := strings.Cut(of.Field(i).Tag.Get("json"), ",")
+		for field := range of.Fields() {
+			field, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 			require.Contains(t, string(page), "`"+field+"`", "field %s", field)
 		}
 	}

@@ -80,9 +80,9 @@ func FuzzFrame(f *testing.F) {
 		Type: raft.MsgSnapshot, From: "n1", To: "n2", Term: 3, ID: 9, Epoch: 2,
 		Chunk: raft.Chunk{Data: []byte("x"), Checksum: 5},
 		Snapshot: &raft.Snapshot{
-			Base: raft.Base{Index: 4, Term: 2, Configuration: raft.Configuration{
+			Index: 4, Term: 2, Configuration: raft.Configuration{
 				Voters: []raft.NodeID{"n1", "n2"}, Addresses: map[raft.NodeID]string{"n1": "10.0.0.1"},
-			}},
+			},
 			Chunks: 1, ContentChecksum: 5,
 		},
 	}))

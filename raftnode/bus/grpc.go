@@ -413,11 +413,9 @@ func (b *GRPC) spawn(f func()) {
 		go f()
 		return
 	}
-	b.running.Add(1)
-	go func() {
-		defer b.running.Done()
+	b.running.Go(func() {
 		f()
-	}()
+	})
 }
 
 func wake(c chan struct{}) {

@@ -293,7 +293,7 @@ func TestQueueIsBounded(t *testing.T) {
 func TestLargeAnswersArrive(t *testing.T) {
 	const count = 8
 	chunk := raft.Chunk{Data: make([]byte, 900_000)}
-	snapshot := &raft.Snapshot{Base: raft.Base{Index: 1, Term: 1}, Chunks: 2}
+	snapshot := &raft.Snapshot{Index: 1, Term: 1, Chunks: 2}
 	w := newGRPCWorld()
 	var b endpoint
 	var ids []MessageID

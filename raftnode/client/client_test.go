@@ -44,24 +44,20 @@ func raw(t *testing.T, serve func(net.Conn)) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	var running sync.WaitGroup
-	running.Add(1)
-	go func() {
-		defer running.Done()
+	running.Go(func() {
 		for {
 			conn, err := l.Accept()
 			if err != nil {
 				return
 			}
-			running.Add(1)
-			go func() {
-				defer running.Done()
+			running.Go(func() {
 				defer conn.Close()
 				if readRequest(bufio.NewReader(conn)) {
 					serve(conn)
 				}
-			}()
+			})
 		}
-	}()
+	})
 	t.Cleanup(func() { l.Close(); running.Wait() })
 	return "http://" + l.Addr().String()
 }

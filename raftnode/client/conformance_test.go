@@ -110,12 +110,12 @@ func (s *scripted) StepDown() error                  { return nil }
 func (s *scripted) TakeSnapshot() error              { return nil }
 func (s *scripted) Backup() (*replica.Backup, error) { return nil, replica.ErrMembersUnknown }
 func (s *scripted) Truncate() error                  { return nil }
-func (s *scripted) Status() replica.Status           { return replica.Status{Status: raft.Status{ID: "n1"}} }
+func (s *scripted) Status() replica.Status           { return replica.Status{ID: "n1"} }
 func always(r replica.Result, err error) func(string, func(replica.Result, error)) {
 	return func(_ string, done func(replica.Result, error)) { done(r, err) }
 }
 
-var answered = replica.Result{Result: fsm.Result{Value: "held", Revision: 5, Session: 6}, Index: 8, Term: 3, Node: "n1"}
+var answered = replica.Result{Value: "held", Revision: 5, Session: 6, Index: 8, Term: 3, Node: "n1"}
 
 // node is a running server.
 type node struct {

@@ -135,7 +135,7 @@ func (c *Client) byHTTP(ctx context.Context, node string, op *apipb.Request) (go
 	if op.Op > apipb.Op_DELETE {
 		var told api.SessionAnswer
 		refused = c.exchange(ctx, node, r, true, &told)
-		return success{Answer: api.Answer{Index: told.Index, Term: told.Term, Node: told.Node}, session: told.Session},
+		return success{Index: told.Index, Term: told.Term, Node: told.Node, session: told.Session},
 			refused
 	}
 	refused = c.exchange(ctx, node, r, effect(op), &got.Answer)
@@ -170,9 +170,8 @@ func (c *Client) byStream(ctx context.Context, node string, base *url.URL, op *a
 		}
 		return success{}, Refused(node, effect(op), int(r.Status), e).of(link.name, op.Id)
 	}
-	return success{Answer: api.Answer{
+	return success{
 		Key: op.Key, Value: told.Value, Revision: told.Revision, Index: told.Index, Term: told.Term,
 		Node:     raft.NodeID(told.Node),
-		Repeated: told.Repeated, Lease: told.Lease,
-	}, session: told.Session}, nil
+		Repeated: told.Repeated, Lease: told.Lease, session: told.Session}, nil
 }

@@ -23,9 +23,9 @@ type leading struct {
 
 func (l *leading) Status(context.Context) (replica.Status, error) {
 	l.asked.Add(1)
-	return replica.Status{Level: l.level.Load(), Status: raft.Status{Role: raft.Leader, Configuration: raft.Configuration{
+	return replica.Status{Level: l.level.Load(), Role: raft.Leader, Configuration: raft.Configuration{
 		Voters: []raft.NodeID{"n1", "n2"}, ReadOnly: []raft.NodeID{"n3"},
-	}}}, nil
+	}}, nil
 }
 
 func (l *leading) Raise(_ context.Context, level uint64) error {

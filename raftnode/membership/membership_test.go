@@ -58,7 +58,7 @@ func (w *town) set(change func()) {
 func (w *town) says(id raft.NodeID, phase api.Phase, founders ...raft.NodeID) {
 	w.set(func() {
 		w.nodes[id] = func() (api.Status, error) {
-			return api.Status{ID: id, Standing: api.Standing{Phase: phase, Founders: founders}}, nil
+			return api.Status{ID: id, Phase: phase, Founders: founders}, nil
 		}
 	})
 }
@@ -162,7 +162,7 @@ func TestFoundersNoteOneNumber(t *testing.T) {
 	says := func(w *town, id raft.NodeID, phase api.Phase, cluster uint64) {
 		w.set(func() {
 			w.nodes[id] = func() (api.Status, error) {
-				return api.Status{ID: id, Standing: api.Standing{Phase: phase, Founders: three, Cluster: cluster}}, nil
+				return api.Status{ID: id, Phase: phase, Founders: three, Cluster: cluster}, nil
 			}
 		})
 	}
@@ -282,7 +282,7 @@ func TestFounderWithAWipedDiskDoesNotBegin(t *testing.T) {
 	waitsFor(t, n, "n1 to be removed")
 	w.set(func() {
 		w.members = func() (api.Configuration, error) {
-			return api.Configuration{Configuration: raft.Configuration{Voters: three[1:]}, Index: 6}, nil
+			return api.Configuration{Voters: three[1:], Index: 6}, nil
 		}
 	})
 	waitsFor(t, n, "a membership change to finish")

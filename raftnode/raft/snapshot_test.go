@@ -291,7 +291,7 @@ func TestSnapshotOfEntriesThatAreHeldOnlyCommits_7(t *testing.T) {
 	n := newNetwork(t, 3, 1)
 	r := n.nodes["n2"]
 	require.NoError(t, n.step(Message{Type: MsgAppend, From: "n1", To: "n2", Term: 1, Entries: entries}))
-	s := Snapshot{Base: Base{Index: 2, Term: 1, Checksum: entries[1].Checksum}, Chunks: 1}
+	s := Snapshot{Index: 2, Term: 1, Checksum: entries[1].Checksum, Chunks: 1}
 	require.NoError(t, n.step(Message{Type: MsgSnapshot, From: "n1", To: "n2", Term: 1, Snapshot: &s}))
 	require.EqualValues(t, 2, n.flying[len(n.flying)-1].Index)
 	require.EqualValues(t, 2, r.log.commit)
@@ -466,7 +466,7 @@ func TestTruncationSparesWhatFollowsSnapshotBeingSent(t *testing.T) {
 		n.process("n1", 0)
 		n.hold(func(m Message) bool { return m.To == "n3" })
 	}
-	n.nodes["n1"].Snapshotted(Snapshot{Base: Base{Index: n.nodes["n1"].log.applied}})
+	n.nodes["n1"].Snapshotted(Snapshot{Index: n.nodes["n1"].log.applied})
 	require.Equal(t, sent, n.nodes["n1"].Truncatable(0, 100))
 }
 

@@ -64,7 +64,7 @@ func TestWatches(t *testing.T) {
 	require.Len(t, got, 1, "there is something already")
 	e, err := fsm.DecodeEvents(got[0].Value)
 	require.NoError(t, err)
-	require.Equal(t, fsm.Events{Events: []fsm.Event{{Cell: fsm.Cell{Key: "k", Value: "1", Revision: at}}}, Revision: at},
+	require.Equal(t, fsm.Events{Events: []fsm.Event{{Key: "k", Value: "1", Revision: at}}, Revision: at},
 		e)
 
 	got = nil

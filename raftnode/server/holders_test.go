@@ -19,7 +19,7 @@ func TestNoClientTakesAllSessions(t *testing.T) {
 	opened := uint64(0)
 	open := func(client string) {
 		opened++
-		s.used(fsm.Command{Op: fsm.OpenSession}, replica.Result{Result: fsm.Result{Session: opened}}, client)
+		s.used(fsm.Command{Op: fsm.OpenSession}, replica.Result{Session: opened}, client)
 	}
 	for !s.clients.crowds("greedy", 100) {
 		open("greedy")

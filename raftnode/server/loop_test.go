@@ -78,7 +78,7 @@ func (s *scripted) Read(key string, _ replica.Consistency, done func(replica.Res
 }
 
 func (s *scripted) Stale(key string) (replica.Result, error) {
-	return replica.Result{Result: fsm.Result{Value: "stale " + key}, Node: "n1"}, nil
+	return replica.Result{Value: "stale " + key, Node: "n1"}, nil
 }
 
 func (s *scripted) List(name string) (l fsm.List) {

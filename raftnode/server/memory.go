@@ -139,8 +139,8 @@ type connection struct {
 func (t tied) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	if secured, ok := raw.(*tls.Conn); ok {
 		info := credentials.TLSInfo{
-			State:          secured.ConnectionState(),
-			CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity},
+			State:         secured.ConnectionState(),
+			SecurityLevel: credentials.PrivacyAndIntegrity,
 		}
 		return raw, connection{info, raw}, nil
 	}

@@ -17,7 +17,7 @@ func TestStoreIsMeasured(t *testing.T) {
 	e := raft.Entry{Index: 1, Term: 1, Type: raft.EntryNoOp}
 	e.Checksum = raft.NextChecksum(0, e)
 	require.NoError(t, s.Save(&raft.HardState{Term: 1}, []raft.Entry{e}))
-	snapshot := raft.Snapshot{Base: raft.Base{Index: 1, Term: 1, Checksum: e.Checksum}, Chunks: 1}
+	snapshot := raft.Snapshot{Index: 1, Term: 1, Checksum: e.Checksum, Chunks: 1}
 	require.NoError(t, s.TakeChunk(raft.Chunk{}))
 	require.NoError(t, s.Publish(snapshot))
 	require.NoError(t, s.Compact(snapshot.Base))

@@ -62,7 +62,7 @@ func (s *schemas) of(t reflect.Type) object {
 		return object{"type": "object", "additionalProperties": s.of(t.Elem())}
 	case reflect.Struct:
 		name := t.Name()
-		if t.PkgPath() != reflect.TypeOf(api.Answer{}).PkgPath() {
+		if t.PkgPath() != reflect.TypeFor[api.Answer]().PkgPath() {
 			name = "Raft" + name // package api has types of the same names
 		}
 		if s.found[name] == nil {

@@ -17,13 +17,13 @@ import (
 )
 
 func leading(term uint64) replica.Status {
-	return replica.Status{Status: raft.Status{ID: "n1", Role: raft.Leader, Term: term, Leader: "n1", Applied: 9}}
+	return replica.Status{ID: "n1", Role: raft.Leader, Term: term, Leader: "n1", Applied: 9}
 }
 
 // An operator's request reaches the replica unchanged, and the response is sent only once it is done.
 func TestOrdersReachTheReplica(t *testing.T) {
-	follows := replica.Status{Status: raft.Status{ID: "n1", Term: 4, Leader: "n2"}}
-	abandoned := replica.Status{Status: raft.Status{ID: "n1", Term: 3}}
+	follows := replica.Status{ID: "n1", Term: 4, Leader: "n2"}
+	abandoned := replica.Status{ID: "n1", Term: 3}
 	taken := leading(3)
 	taken.Snapshot, taken.First = 9, 6
 	dropped := taken
@@ -246,8 +246,8 @@ func TestOrderErrorsAreTyped(t *testing.T) {
 func TestHandOverEndsWhenAnotherLeads(t *testing.T) {
 	transferring := leading(3)
 	transferring.Transferee = "n2"
-	nobody := replica.Status{Status: raft.Status{ID: "n1", Term: 3}}
-	follows := replica.Status{Status: raft.Status{ID: "n1", Term: 4, Leader: "n2"}}
+	nobody := replica.Status{ID: "n1", Term: 3}
+	follows := replica.Status{ID: "n1", Term: 4, Leader: "n2"}
 	for _, c := range []struct {
 		name  string
 		begin error

@@ -158,7 +158,7 @@ func TestSlowRequestsAreTold(t *testing.T) {
 type changing struct{ *scripted }
 
 func (changing) Watch(_ fsm.Span, after uint64, _ time.Duration, done func(replica.Result, error)) {
-	done(replica.Result{Result: fsm.Result{Value: fsm.Events{Revision: after}.Encode()}}, nil)
+	done(replica.Result{Value: fsm.Events{Revision: after}.Encode()}, nil)
 }
 
 // Catches a log that fills with records of watches that wait as intended, or whose clients disconnect.
@@ -231,7 +231,7 @@ func TestTrailKeepsTheLatestSteps(t *testing.T) {
 	all := trail{begun: time.Now()}
 	for term := range uint64(10) {
 		for range 2 {
-			all.recordLeader(replica.Status{Status: raft.Status{Term: term + 1, Leader: "n2"}})
+			all.recordLeader(replica.Status{Term: term + 1, Leader: "n2"})
 		}
 	}
 	story := all.formatTimeline(time.Second, "answered")

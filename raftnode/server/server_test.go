@@ -53,7 +53,7 @@ func serving(t *testing.T, r Replica, change func(*Options)) (*Server, func(meth
 	}
 }
 
-var answered = replica.Result{Result: fsm.Result{Value: "v", Revision: 5, Session: 6}, Index: 8, Term: 3, Node: "n1"}
+var answered = replica.Result{Value: "v", Revision: 5, Session: 6, Index: 8, Term: 3, Node: "n1"}
 
 // Each request must reach the replica unchanged, and its response must carry all the evidence that checkers use.
 func TestRequestsReachTheReplica(t *testing.T) {

@@ -187,7 +187,7 @@ func TestCloneIsApart(t *testing.T) {
 			store *Memory
 			want  whole
 		}
-		first := branch{life: life{random: random, size: 10}, store: NewMemory()}
+		first := branch{random: random, size: 10, store: NewMemory()}
 		require.NoError(t, first.store.Bootstrap(genesis))
 		branches := []branch{first}
 		for range 60 {

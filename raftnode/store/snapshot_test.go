@@ -17,7 +17,7 @@ func snapshotAt(e raft.Entry, content ...string) (raft.Snapshot, []raft.Chunk) {
 		chunks = append(chunks, raft.Chunk{Number: uint64(i), Data: []byte(data), Checksum: checksum})
 	}
 	return raft.Snapshot{
-		Base:   raft.Base{Index: e.Index, Term: e.Term, Checksum: e.Checksum, Configuration: members},
+		Index: e.Index, Term: e.Term, Checksum: e.Checksum, Configuration: members,
 		Chunks: uint64(len(chunks)), ContentChecksum: checksum,
 	}, chunks
 }

@@ -263,9 +263,9 @@ func TestMessageRefuses(t *testing.T) {
 		}
 	}
 	snapshot := raft.Snapshot{
-		Base: raft.Base{Index: 9, Term: 4, Checksum: 1,
-			Configuration: raft.Configuration{Voters: []raft.NodeID{"n1", "n2"}}},
-		Chunks: 3, ContentChecksum: 7,
+		Index: 9, Term: 4, Checksum: 1,
+		Configuration: raft.Configuration{Voters: []raft.NodeID{"n1", "n2"}},
+		Chunks:        3, ContentChecksum: 7,
 	}
 	of := func(m raft.Message) func() *raft.Message {
 		m.From, m.To, m.Term = "n1", "n2", 5
@@ -483,7 +483,7 @@ func FuzzMessage(f *testing.F) {
 		{Type: raft.MsgAppendReply, From: "n2", To: "n1", Term: 3, Index: 9, Reject: true, ConflictIndex: 1},
 		{
 			Type: raft.MsgSnapshot, From: "n1", To: "n2", Term: 3, Epoch: 2, Chunk: raft.Chunk{Data: []byte("x"), Checksum: 5},
-			Snapshot: &raft.Snapshot{Base: raft.Base{Index: 4, Term: 2}, Chunks: 1, ContentChecksum: 5},
+			Snapshot: &raft.Snapshot{Index: 4, Term: 2, Chunks: 1, ContentChecksum: 5},
 		},
 	} {
 		f.Add(Message.Append(nil, &m))
@@ -507,11 +507,11 @@ func TestFormatsStay(t *testing.T) {
 		Type: raft.MsgFetchReply, From: "a", To: "b", Term: 1, ID: 2, Index: 3, LogTerm: 4, Checksum: 5,
 		Entries: []raft.Entry{{Index: 6, Term: 7, Type: raft.EntryConfiguration, Data: []byte("8"), Checksum: 9}},
 		Commit:  10, Reject: true, ConflictTerm: 12, ConflictIndex: 13, ReadRound: 14, Epoch: 15, Transfer: true,
-		Snapshot: &raft.Snapshot{Base: raft.Base{Index: 1, Term: 2, Checksum: 3, Configuration: raft.Configuration{
+		Snapshot: &raft.Snapshot{Index: 1, Term: 2, Checksum: 3, Configuration: raft.Configuration{
 			Voters: []raft.NodeID{"a"}, Outgoing: []raft.NodeID{"a", "b"}, Learners: []raft.NodeID{"c"},
 			LearnersNext: []raft.NodeID{"b"}, Promote: []raft.NodeID{"c"}, ReadOnly: []raft.NodeID{"d"},
 			Addresses: map[raft.NodeID]string{"b": "x", "a": "y"}, Cluster: 5,
-		}}, Chunks: 2, ContentChecksum: 3},
+		}, Chunks: 2, ContentChecksum: 3},
 		Chunk: raft.Chunk{Number: 1, Data: []byte("2"), Checksum: 3},
 	}
 	require.Equal(t, "08101201611a0162200128023003380445050000004a0e0806100718022201382d09000000500a5801600c680d700e780f"+

@@ -128,7 +128,7 @@ func (c *Cluster) Command(ctx context.Context, node string, command func(cluster
 	if t == nil {
 		return "", errUnknownNode
 	}
-	launch := cluster.Launch{Member: cluster.Member{ID: node, Address: t.Host}, Options: c.options}
+	launch := cluster.Launch{ID: node, Address: t.Host, Options: c.options}
 	for _, peer := range s.targets {
 		launch.Peers = append(launch.Peers, cluster.Member{ID: peer.node, Address: peer.Host})
 	}

@@ -3,6 +3,7 @@ package endpoints
 import (
 	"cmp"
 	"encoding/json"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -40,9 +41,7 @@ func HidePasswords() {
 		return
 	}
 	all := hiddenPasswords()
-	for url, password := range hidden {
-		all[url] = password
-	}
+	maps.Copy(all, hidden)
 	text, _ := json.Marshal(all)                // strings can always be encoded
 	_ = os.Setenv(hiddenVariable, string(text)) // JSON has no zero bytes
 	os.Args = arguments

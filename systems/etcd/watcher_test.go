@@ -20,7 +20,7 @@ func TestAWatchEndsAtAnOversizedMessage(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	w := watcher{client: client{connection: &connection{http: server.Client()}}}
+	w := watcher{connection: &connection{http: server.Client()}}
 	s, err := w.begin(t.Context(), server.URL, "k", "n1", 1)
 	require.NoError(t, err)
 	defer s.close()

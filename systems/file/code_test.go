@@ -16,8 +16,8 @@ func TestCodeFindsScriptsAndArchives(t *testing.T) {
 		want = append(want, filepath.Join(dir, name))
 		require.NoError(t, os.WriteFile(want[len(want)-1], nil, 0o644))
 	}
-	s := &System{dir: dir, description: description{Environment: map[string]string{"CLASSPATH": "app.jar:lib/*"},
-		Start: []string{"sh", "-c", "exec python3 server.py --config=" + want[3] + " {data}"}}}
+	s := &System{dir: dir, Environment: map[string]string{"CLASSPATH": "app.jar:lib/*"},
+		Start: []string{"sh", "-c", "exec python3 server.py --config=" + want[3] + " {data}"}}
 	before, files := s.Code()
 	require.Equal(t, want[:5], files)
 	s.Start[2] += " --sync"

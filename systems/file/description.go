@@ -175,7 +175,7 @@ func ReadAttached(path string, to cluster.Attachment, convert func([]byte) []byt
 func newSystem(to cluster.Attachment, convert func([]byte) []byte) *System {
 	return &System{to: to, made: map[string]string{}, admins: &adminPrograms{idle: map[*program]*time.Timer{}},
 		transport: &transport{}, convert: convert,
-		description: description{Peer: "{id}={address}", Separator: ","}}
+		Peer: "{id}={address}", Separator: ","}
 }
 
 // complete interprets and validates the description that was read from path.

@@ -147,8 +147,8 @@ files = { "a.conf" = "I am {id}, {files}" }
 environment = { ME = "{id}" }`))
 	require.NoError(t, err)
 	n1, n2 := cluster.Member{ID: "n1", Address: "10.0.0.1"}, cluster.Member{ID: "n2", Address: "10.0.0.2"}
-	l := cluster.Launch{Member: n2, Peers: []cluster.Member{n1, n2}, Data: "/d", Kept: "/k"}
-	l.NodeArguments = []string{"-v"}
+	l := cluster.Launch{Member: n2, Peers: []cluster.Member{n1, n2}, Data: "/d", Kept: "/k",
+		NodeArguments: []string{"-v"}}
 	p, err := s.Process(l)
 	require.NoError(t, err)
 	require.Equal(t, cluster.Process{
@@ -230,7 +230,7 @@ start = ["cat", "x"]`
 	s, err := Read(write(t, text))
 	require.NoError(t, err)
 	require.Equal(t, 1, s.Traits().Nodes)
-	node, ledger := cluster.Launch{Member: cluster.Member{ID: "n1"}}, cluster.Launch{Member: cluster.Member{ID: "ledger"},
+	node, ledger := cluster.Launch{ID: "n1"}, cluster.Launch{ID: "ledger",
 		Begins: cluster.Auxiliary}
 	p, err := s.Process(ledger)
 	require.NoError(t, err)

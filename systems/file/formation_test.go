@@ -46,7 +46,7 @@ membership.linearizable_list = true
 `
 	peers := []cluster.Member{{ID: "n1", Address: "a"}, {ID: "n2", Address: "b"}}
 	launches := []cluster.Launch{{Member: peers[0], First: true}, {Member: peers[1], First: true}, {Member: peers[1]},
-		{Member: cluster.Member{ID: "n3"}, Begins: cluster.Join}}
+		{ID: "n3", Begins: cluster.Join}}
 	for text, want := range map[string][]string{
 		"start = ['x', '{formation}', '{number}']":      {"new,boot,0", "new,join,a,1", "1", "join,a,2"},
 		"start = ['x']\nformation.on_restart = true":    {"new,boot", "new,join,a", "new,join,a", "join,a"},
@@ -153,7 +153,7 @@ func TestAnotherBuildReplacesTheServerAndNotItsWrapper(t *testing.T) {
 	for given, want := range map[string]string{"": original, fixed: fixed} {
 		binary, err := s.Program(t.Context(), given)
 		require.NoError(t, err)
-		p, err := s.Process(cluster.Launch{Options: cluster.Options{Binary: binary}})
+		p, err := s.Process(cluster.Launch{Binary: binary})
 		require.NoError(t, err)
 		require.Equal(t, "sh", filepath.Base(p.Program))
 		require.Equal(t, []string{want}, p.Arguments)

@@ -41,7 +41,7 @@ join = ["x", "join", "{peers}"]
 environment = {B = "{id}"}
 files = {conf = "existing"}`))
 	require.NoError(t, err)
-	launch := cluster.Launch{Member: cluster.Member{ID: "n4"}, Begins: cluster.Join,
+	launch := cluster.Launch{ID: "n4", Begins: cluster.Join,
 		Peers: []cluster.Member{{ID: "n1", Address: "a"}}}
 	p, err := s.Process(launch)
 	require.NoError(t, err)

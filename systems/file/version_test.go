@@ -54,7 +54,7 @@ func TestNodesOfARelease(t *testing.T) {
 	node, err := s.Process(cluster.Launch{Begins: cluster.Bootstrap})
 	require.NoError(t, err)
 	require.Equal(t, []string{"-c", enterRelease, s.root, "server", "4100"}, node.Arguments)
-	service, err := s.Process(cluster.Launch{Member: cluster.Member{ID: "lock"}, Begins: cluster.Auxiliary})
+	service, err := s.Process(cluster.Launch{ID: "lock", Begins: cluster.Auxiliary})
 	require.NoError(t, err)
 	require.Equal(t, []string{"-c", enterRelease, s.root, "locker"}, service.Arguments)
 }

@@ -77,7 +77,7 @@ func TestLikelyMistakesAreNamed(t *testing.T) {
 func TestLiteralBraces(t *testing.T) {
 	s, err := readText(t, "start = ['s', '{lbrace}print{rbrace}', '{lbrace}id}={id}', '{lbrace}data}={data}', '{{id}}']")
 	require.NoError(t, err)
-	p, err := s.Process(cluster.Launch{Member: cluster.Member{ID: "n1"}, Data: "/d/{id}", Begins: cluster.Bootstrap})
+	p, err := s.Process(cluster.Launch{ID: "n1", Data: "/d/{id}", Begins: cluster.Bootstrap})
 	require.NoError(t, err)
 	require.Equal(t, []string{"{print}", "{id}=n1", "{data}=/d/{id}", "{n1}"}, p.Arguments)
 }

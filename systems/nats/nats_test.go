@@ -27,7 +27,7 @@ func TestOnlyASingleServerRunsStandalone(t *testing.T) {
 	s, err := New("nats")
 	require.NoError(t, err)
 	for nodes, clustered := range map[int]bool{1: false, 2: true} {
-		l := cluster.Launch{Begins: cluster.Bootstrap, Options: cluster.Options{Nodes: nodes}}
+		l := cluster.Launch{Begins: cluster.Bootstrap, Nodes: nodes}
 		p, err := s.Process(l)
 		require.NoError(t, err)
 		require.Equal(t, clustered, bytes.Contains(p.Files[file], []byte("cluster {")))

@@ -42,8 +42,7 @@ func (e *tornError) Error() string { return e.what }
 
 func (d *documents) Do(ctx context.Context, op workload.Op) history.Event {
 	result, err := d.execute(ctx, op)
-	var torn *tornError
-	if errors.As(err, &torn) {
+	if torn, ok := errors.AsType[*tornError](err); ok {
 		done := Complete(op, result, nil)
 		done.Value, done.Error = unwritten, torn.what
 		return done

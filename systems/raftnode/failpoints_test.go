@@ -22,8 +22,8 @@ func populate(v reflect.Value, next *int) {
 		v.Set(reflect.New(v.Type().Elem()))
 		populate(v.Elem(), next)
 	case reflect.Struct:
-		for i := range v.NumField() {
-			populate(v.Field(i), next)
+		for _, field := range v.Fields() {
+			populate(field, next)
 		}
 	case reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))

@@ -11,7 +11,7 @@ import (
 
 // Catches fault routes that are open on real machines, and a flag that an older raftnode would reject.
 func TestNodesOnRealMachinesExposeOnlyTheirAddress(t *testing.T) {
-	l := cluster.Launch{Member: cluster.Member{ID: "n1", Address: "192.0.2.1"}, Options: cluster.Options{Failpoints: true}}
+	l := cluster.Launch{ID: "n1", Address: "192.0.2.1", Failpoints: true}
 	private, err := System{}.Process(l)
 	require.NoError(t, err)
 	require.Equal(t, []string{"RAFTNODE_INSECURE=true", "RAFTNODE_UNSAFE_REMOTE_FAULTS=true"}, private.Environment)

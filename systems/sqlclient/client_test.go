@@ -123,7 +123,7 @@ func TestReadsCheckTheirRows(t *testing.T) {
 		"": {{"k1", "1,2"}}, "several rows": {{"k1", "1"}, {"k1", "1"}}, "does not match": {{"k2", "1"}},
 		"not a list": {{"k1", ""}},
 	} {
-		done := respond(t, Config{Protocol: MySQL}, "select", cannedSession{text: "SELECT", result: result{rows: rows}},
+		done := respond(t, Config{Protocol: MySQL}, "select", cannedSession{text: "SELECT", rows: rows},
 			workload.ReadOf("k1"))
 		if require.Contains(t, done.Error, want); want == "" {
 			require.Equal(t, `[["r","k1",[1,2]]]`, done.Value.(history.List).String())

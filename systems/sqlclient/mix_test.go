@@ -13,7 +13,7 @@ import (
 )
 
 func transactionOn(s session) *transaction {
-	return &transaction{script: script{config: &Config{Protocol: PostgreSQL}, session: s},
+	return &transaction{config: &Config{Protocol: PostgreSQL}, session: s,
 		random: rand.New(rand.NewPCG(1, 1))}
 }
 
@@ -36,7 +36,7 @@ func TestOrderedReadsCheckTheirOrder(t *testing.T) {
 		slices.Reverse(rows)
 	}
 	for _, p := range scanPaths(PostgreSQL)[:2] {
-		read := transactionOn(cannedSession{text: "ORDER BY", result: result{rows: slices.Clone(rows)}})
+		read := transactionOn(cannedSession{text: "ORDER BY", rows: slices.Clone(rows)})
 		require.Equal(t, [][]string{{"k2", "2"}}, read.readThrough(p, "k, v", "k2", "").rows)
 		if p.order == ascending {
 			require.NoError(t, read.err)
@@ -47,7 +47,7 @@ func TestOrderedReadsCheckTheirOrder(t *testing.T) {
 }
 
 func TestAnAddressMustLeadToItsRow(t *testing.T) {
-	read := transactionOn(cannedSession{text: "SELECT ctid", result: result{rows: [][]string{{"(9,0)"}}}})
+	read := transactionOn(cannedSession{text: "SELECT ctid", rows: [][]string{{"(9,0)"}}})
 	selectByAddress(read, row{key: "k1", content: "k, v"})
 	require.ErrorContains(t, read.err, "an address at which its row does not exist")
 }
@@ -64,7 +64,7 @@ func (s *losingSession) run(_ context.Context, sql string) (result, error) {
 
 func TestInlineChangesMustPreserveOwnWrites(t *testing.T) {
 	for _, change := range inlineChanges {
-		writer := transactionOn(&losingSession{cannedSession{result: result{rows: [][]string{{"k1/1"}}}}})
+		writer := transactionOn(&losingSession{cannedSession{rows: [][]string{{"k1/1"}}}})
 		writer.written = map[string]int64{"k1/1": sqlspec.Inserted}
 		writer.changeInline(tableOf("k1/1"), change)
 		require.Equal(t, strings.Contains(change, "CLUSTER"), writer.err != nil, change)
@@ -74,7 +74,7 @@ func TestInlineChangesMustPreserveOwnWrites(t *testing.T) {
 func TestUpdatesOutsideOfTheHistoryMustTakeEffect(t *testing.T) {
 	for _, update := range []func(*transaction, row){(*transaction).increment,
 		func(t *transaction, r row) { togglePayload(t, r) }} {
-		writer := transactionOn(cannedSession{result: result{count: 1, rows: [][]string{{"7"}}}})
+		writer := transactionOn(cannedSession{count: 1, rows: [][]string{{"7"}}})
 		update(writer, row{key: "k1/1"})
 		require.ErrorContains(t, writer.err, "did not see its own write")
 	}

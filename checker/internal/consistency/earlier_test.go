@@ -50,8 +50,8 @@ func TestLossesInThePreviousRun(t *testing.T) {
 		}
 		in := script(t, c.declaration, c.second)
 		in.Looks = []record.Look{
-			{Stored: record.Stored{Read: event(before.Registers)}, Again: event(again.Registers), Clock: time.Minute},
-			{Stored: record.Stored{Read: event(before.Sets)}, Again: event(again.Sets), Clock: time.Minute}}
+			{Read: event(before.Registers), Again: event(again.Registers), Clock: time.Minute},
+			{Read: event(before.Sets), Again: event(again.Sets), Clock: time.Minute}}
 		Annotate([]*record.Stored{&in.Looks[0].Stored, &in.Looks[1].Stored},
 			record.Evidence{Ops: ops, Timeline: record.Timeline{Final: 20 * time.Second},
 				Faults: []record.Fault{total}, Observations: []record.Observation{{Node: "n1"}}}, before.Windows, 0)

@@ -25,8 +25,8 @@ func endpointFailovers(e record.Evidence, faults []record.Fault, stepDown time.D
 		if c.Old.Node == c.New.Node { // the former primary may still finish its requests
 			span.To = c.To + noticeTime
 		}
-		all = append(all, Window{Loss: record.Loss{Span: span, Failover: true, Assumed: c.New.Role == "",
-			OldLeader: c.Old.Node, NewLeader: c.New.Node}})
+		all = append(all, Window{Span: span, Failover: true, Assumed: c.New.Role == "",
+			OldLeader: c.Old.Node, NewLeader: c.New.Node})
 	}
 	return all
 }

@@ -65,7 +65,7 @@ var echoPorts = []uint16{apiPort, dnsPort, WitnessPort}
 func newWire(t *testing.T) *wire {
 	outside, err := packet.NewNamespace()
 	if err == nil {
-		err = netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "eth0"}, PeerName: "eth1",
+		err = netlink.LinkAdd(&netlink.Veth{Name: "eth0", PeerName: "eth1",
 			PeerNamespace: netlink.NsFd(outside.Fd()), PeerTxQLen: -1})
 	}
 	if err != nil {
@@ -81,7 +81,7 @@ func newWire(t *testing.T) *wire {
 			others = append(others, s.peer, s.stranger)
 		}
 	}
-	require.NoError(t, netlink.LinkSetUp(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: 1}}))
+	require.NoError(t, netlink.LinkSetUp(&netlink.Device{Index: 1}))
 	require.NoError(t, serveEchoes("eth0", w.pod))
 	require.NoError(t, outside.Do(func() error { return serveEchoes("eth1", others) }))
 	return w

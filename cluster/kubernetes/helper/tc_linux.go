@@ -86,8 +86,8 @@ func clearTC() error {
 }
 
 func clsact(l netlink.Link) netlink.Qdisc {
-	return &netlink.Clsact{QdiscAttrs: netlink.QdiscAttrs{LinkIndex: l.Attrs().Index, Parent: netlink.HANDLE_CLSACT,
-		Handle: netlink.MakeHandle(0xffff, 0)}}
+	return &netlink.Clsact{LinkIndex: l.Attrs().Index, Parent: netlink.HANDLE_CLSACT,
+		Handle: netlink.MakeHandle(0xffff, 0)}
 }
 
 // ingressQdisc returns the kind of the qdisc that an interface has in the place of clsact, or "" if it has none.

@@ -42,7 +42,7 @@ func TestOnlyTemporaryErrorsAreRetried(t *testing.T) {
 				http.Error(w, fmt.Sprintf(`{"message":%q}`, c.message), c.code)
 			}
 		}))
-		err := client.EvictPod(t.Context(), Pod{Metadata: Metadata{Name: "p", Namespace: "test"}})
+		err := client.EvictPod(t.Context(), Pod{Name: "p", Namespace: "test"})
 		require.Equal(t, c.attempts, attempts.Load(), c.message)
 		if c.attempts == 1 {
 			require.EqualError(t, err, c.message)

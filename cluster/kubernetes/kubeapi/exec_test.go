@@ -101,7 +101,7 @@ func throughProxy(t *testing.T, inEnvironment bool) {
 	client := Open("proxied")
 	defer client.Close()
 	run := func(pod, command string) (string, error) {
-		p, err := client.Exec(Pod{Metadata: Metadata{Name: pod, Namespace: "test"}}, "c", []string{command}, true)
+		p, err := client.Exec(Pod{Name: pod, Namespace: "test"}, "c", []string{command}, true)
 		require.NoError(t, err)
 		defer p.Close()
 		_, _ = io.WriteString(p, "hello")

@@ -88,7 +88,7 @@ func TestAProfileInAnotherEncoding(t *testing.T) {
 func TestTextStaysTextInMarkdown(t *testing.T) {
 	dir := t.TempDir()
 	hostile := "k is <img src=//x> ![a](//x)\n# | b"
-	r := Report{Profile: hostile, Cells: []Result{{Cell: Cell{Name: hostile, Command: []string{"run"}},
+	r := Report{Profile: hostile, Cells: []Result{{Name: hostile, Command: []string{"run"},
 		Verdict: record.Violation, Reasons: []string{hostile}}}}
 	require.NoError(t, r.Write(dir))
 	page, err := os.ReadFile(filepath.Join(dir, "summary.md"))
@@ -119,7 +119,7 @@ func TestAnExpectedFailureDoesNotFailTheBatch(t *testing.T) {
 	known := Known{Expect: record.Violation, Link: "https://example.org/7", Prepare: []string{"sh", "-c", "echo x >> " + mark}}
 	night := func(verdict record.Verdict, code int) Report {
 		cell := Cell{Name: "a", Command: []string{"sweep"}, Program: standIn(t, verdict, code), Known: known}
-		b := Batch{Profile: Profile{Name: "mine", Budget: time.Hour, Disk: 1e9, Cells: []Cell{cell, cell}}, Dir: t.TempDir(),
+		b := Batch{Name: "mine", Budget: time.Hour, Disk: 1e9, Cells: []Cell{cell, cell}, Dir: t.TempDir(),
 			OnResult: func(Result) {}}
 		return b.Run(t.Context(), t.Context())
 	}
@@ -140,7 +140,7 @@ func TestAnExpectedFailureDoesNotFailTheBatch(t *testing.T) {
 	require.Equal(t, record.Unavailable, r.Verdict)
 	require.Len(t, r.Broken(), 2)
 
-	crash := Result{Cell: Cell{Known: known}, Verdict: record.Violation, SeenBy: []string{"linearizability", "processes"}}
+	crash := Result{Known: known, Verdict: record.Violation, SeenBy: []string{"linearizability", "processes"}}
 	require.True(t, crash.AsExpected())
 	crash.Checkers = []string{"linearizability"}
 	require.False(t, crash.AsExpected(), "a crash was not known")
@@ -155,7 +155,7 @@ func TestAnExpectedFailureDoesNotFailTheBatch(t *testing.T) {
 // Catches a new failure that the page lists among the known ones.
 func TestThePageTellsNewsFromWhatIsKnown(t *testing.T) {
 	cell := func(name string, verdict record.Verdict, k Known) Result {
-		return Result{Cell: Cell{Name: name, Known: k}, Verdict: verdict, Reasons: []string{"seen"}}
+		return Result{Name: name, Known: k, Verdict: verdict, Reasons: []string{"seen"}}
 	}
 	loss := Known{Expect: record.Violation, Link: "manual"}
 	r := Report{Cells: []Result{cell("sound", record.Pass, Known{}), cell("loses", record.Violation, loss),
@@ -188,8 +188,8 @@ func TestAKilledBatchGoesOn(t *testing.T) {
 	cell := func(name string) Cell {
 		return Cell{Name: name, Command: []string{"sweep", "--workload=" + name}, Program: program}
 	}
-	b := Batch{Profile: Profile{Name: "mine", Budget: time.Hour, Disk: 1e9,
-		Cells: []Cell{cell("a"), cell("b"), cell("c")}}, Dir: t.TempDir()}
+	b := Batch{Name: "mine", Budget: time.Hour, Disk: 1e9,
+		Cells: []Cell{cell("a"), cell("b"), cell("c")}, Dir: t.TempDir()}
 	_, err := Interrupted(b.Dir)
 	require.Error(t, err)
 	killed := b
@@ -219,7 +219,7 @@ func TestAKilledBatchGoesOn(t *testing.T) {
 func TestACellThatNeverEndsProvesNothing(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "coup")
 	require.NoError(t, os.WriteFile(program, []byte("#!/bin/sh\nwhile :; do sleep 0.01; done\n"), 0o755))
-	b, r := Batch{Dir: t.TempDir()}, Result{Cell: Cell{Name: "run", Command: []string{"run"}, Program: program}, Dir: "a"}
+	b, r := Batch{Dir: t.TempDir()}, Result{Name: "run", Command: []string{"run"}, Program: program, Dir: "a"}
 	b.do(t.Context(), t.Context(), time.Now(), &r, 10*time.Millisecond, 12*time.Millisecond)
 	require.Equal(t, record.Inconclusive, r.Verdict)
 	require.Contains(t, r.Reasons[0], "produced no verdict within")
@@ -250,7 +250,7 @@ esac
 		"ended": record.Unavailable} {
 		t.Run(name, func(t *testing.T) {
 			cells := []Cell{{Name: "soak", Command: []string{"soak"}, Program: program}}
-			b := Batch{Profile: Profile{Name: "soak", Budget: time.Hour, Disk: 1e9, Cells: cells},
+			b := Batch{Name: "soak", Budget: time.Hour, Disk: 1e9, Cells: cells,
 				Dir: t.TempDir(), OnResult: func(Result) {}}
 			var rec []string
 			stopCtx, stop := context.WithCancel(t.Context())
@@ -303,7 +303,7 @@ esac
 	program := filepath.Join(t.TempDir(), "coup")
 	require.NoError(t, os.WriteFile(program, []byte(soak), 0o755))
 	cells := []Cell{{Name: "soak", Command: []string{"soak", "--nodes=3"}, Program: program}}
-	b := Batch{Profile: Profile{Name: "soak", Budget: time.Hour, Disk: 1e9, Cells: cells},
+	b := Batch{Name: "soak", Budget: time.Hour, Disk: 1e9, Cells: cells,
 		Dir: t.TempDir(), Results: t.TempDir(), OnResult: func(Result) {}}
 	r := b.Run(t.Context(), t.Context())
 	require.Contains(t, r.Cells[0].Minimized, "one fault")
@@ -326,7 +326,7 @@ func TestBatch(t *testing.T) {
 	}
 	good, bad, lying := cell("good", record.Pass, 0), cell("bad", record.Violation, 1), cell("lying", record.Pass, 1)
 	run := func(cells ...Cell) Report {
-		b := Batch{Profile: Profile{Name: "mine", Budget: time.Hour, Disk: 1e9, Cells: cells},
+		b := Batch{Name: "mine", Budget: time.Hour, Disk: 1e9, Cells: cells,
 			Dir: t.TempDir(), Results: results, OnResult: func(Result) {}}
 		r := b.Run(t.Context(), t.Context())
 		require.NoError(t, r.Write(b.Dir))
@@ -347,7 +347,7 @@ func TestBatch(t *testing.T) {
 	require.Equal(t, record.Pass, r.Verdict)
 	require.Equal(t, failurerecord.Passed, r.Replays[0].Outcome)
 
-	late := Batch{Profile: Profile{Budget: time.Hour, Cells: []Cell{good}}, Before: Report{Took: 55 * time.Minute},
+	late := Batch{Budget: time.Hour, Cells: []Cell{good}, Before: Report{Took: 55 * time.Minute},
 		Dir: t.TempDir(), OnResult: func(Result) {}}
 	require.Empty(t, late.Run(t.Context(), t.Context()).Undone, "time is kept for minimizing, and a cell goes without")
 
@@ -361,7 +361,7 @@ func TestImagesAreBuiltBeforeTheCellStarts(t *testing.T) {
 	require.NoError(t, os.Chmod(program, 0o644))
 	cell := Cell{Name: "a", Command: []string{"sweep"}, Program: program,
 		BuildImages: func(context.Context, string) { require.NoError(t, os.Chmod(program, 0o755)) }}
-	b := Batch{Profile: Profile{Name: "mine", Budget: time.Hour, Disk: 1e9, Cells: []Cell{cell}}, Dir: t.TempDir(),
+	b := Batch{Name: "mine", Budget: time.Hour, Disk: 1e9, Cells: []Cell{cell}, Dir: t.TempDir(),
 		OnResult: func(Result) {}}
 	require.Equal(t, record.Pass, b.Run(t.Context(), t.Context()).Verdict)
 }

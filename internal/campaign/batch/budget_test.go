@@ -27,20 +27,20 @@ trap finish INT TERM
 for _ in $(seq 100); do sleep 0.2; done
 `, record.Inconclusive.ExitCode())
 	require.NoError(t, os.WriteFile(program, []byte(script), 0o755))
-	r := Result{Cell: Cell{Command: []string{"run"}, Program: program}}
+	r := Result{Command: []string{"run"}, Program: program}
 	Batch{Dir: t.TempDir()}.do(t.Context(), t.Context(), time.Now(), &r, time.Second, 2*time.Second)
 	require.Equal(t, record.Inconclusive, r.Verdict)
 	require.Equal(t, []string{"The batch interrupted it after 2s. Use a larger --budget.", "Interrupted."}, r.Reasons)
 }
 
 func TestDiskLimitKeepsUnexpectedFailuresLongest(t *testing.T) {
-	b := Batch{Profile: Profile{Disk: 100}, Dir: t.TempDir()}
+	b := Batch{Disk: 100, Dir: t.TempDir()}
 	for dir, size := range map[string]int{"new": 90, "known": 20} {
 		require.NoError(t, os.Mkdir(filepath.Join(b.Dir, dir), 0o755))
 		require.NoError(t, os.WriteFile(filepath.Join(b.Dir, dir, "log"), make([]byte, size), 0o644))
 	}
 	b.bound(Report{Cells: []Result{{Dir: "new", Verdict: record.Violation},
-		{Dir: "known", Verdict: record.Violation, Cell: Cell{Known: Known{Expect: record.Violation}}}}})
+		{Dir: "known", Verdict: record.Violation, Expect: record.Violation}}})
 	require.DirExists(t, filepath.Join(b.Dir, "new"))
 	require.NoDirExists(t, filepath.Join(b.Dir, "known"))
 }

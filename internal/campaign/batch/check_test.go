@@ -28,7 +28,7 @@ echo '{"schema":1,"stats":{"ok":9},"run":"'"$PWD"'",%s}' | tee verdict.json; exi
 }
 
 func runBatch(t *testing.T, results, name string, disk int64, cell Cell) (Report, string) {
-	b := Batch{Profile: Profile{Budget: time.Hour, Disk: disk, Cells: []Cell{cell}}, Results: results,
+	b := Batch{Budget: time.Hour, Disk: disk, Cells: []Cell{cell}, Results: results,
 		Dir: filepath.Join(results, "runs", "batch", name), OnResult: func(Result) {}}
 	require.NoError(t, os.MkdirAll(b.Dir, 0o755))
 	r := b.Run(t.Context(), t.Context())

@@ -121,7 +121,7 @@ func TestAKnownFailureExcusesNothingElse(t *testing.T) {
 		if c.search {
 			run.Verdict = record.Inconclusive
 		}
-		r := Result{Cell: Cell{Command: []string{"run"}, KeepGoing: c.search}, Execution: &Execution{}}
+		r := Result{Command: []string{"run"}, KeepGoing: c.search, Execution: &Execution{}}
 		r.setOutcome(run)
 		require.Equal(t, c.accepted, r.AsExpected(), name)
 	}
@@ -148,7 +148,7 @@ func TestAListedFailureDoesNotExcuseASweepThatTestedLittle(t *testing.T) {
 					Options: []byte(`{"duration_ns":60000000000}`)}),
 			os.WriteFile(filepath.Join(dir, "verdict.json"), fmt.Appendf(nil,
 				`{"schema":1,"verdict":"violation","stats":{"ok":9},"coverage":{"rows":[{"windows":%d}]}}`, c.injected), 0o644)))
-		r := Result{Cell: Cell{Command: []string{"sweep"}},
+		r := Result{Command: []string{"sweep"},
 			Execution: &Execution{Arguments: []string{"sweep", "--duration=1m"}, Interrupted: c.interrupted}}
 		r.setOutcome(series.Report{Runs: runs}.Outcome())
 		require.Equal(t, c.accepted, r.AsExpected(), name)

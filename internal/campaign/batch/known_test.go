@@ -30,7 +30,7 @@ func TestAnExpectationMatchesOnlyTheSpecificFailure(t *testing.T) {
 		}
 		summary, err := decodeOutcome(command, []byte(output))
 		require.NoError(t, err)
-		r := Result{Cell: Cell{Known: Known{Expect: record.Unavailable}}, Verdict: record.Unavailable,
+		r := Result{Expect: record.Unavailable, Verdict: record.Unavailable,
 			Untested: summary.Untested()}
 		require.Equal(t, want, r.Untested, output)
 		require.Equal(t, want == "", r.AsExpected(), output)
@@ -38,7 +38,7 @@ func TestAnExpectationMatchesOnlyTheSpecificFailure(t *testing.T) {
 
 	known, err := readKnown(map[string]any{"expect": "violation", "link": "https://example.org/7", "says": "assert.*log"})
 	require.NoError(t, err)
-	r := Result{Cell: Cell{Known: known}, Verdict: record.Violation, Reasons: []string{"n1 died: out of range"}}
+	r := Result{Known: known, Verdict: record.Violation, Reasons: []string{"n1 died: out of range"}}
 	require.False(t, r.AsExpected())
 	r.Reasons = []string{"n1 died: assertion in log.c"}
 	require.True(t, r.AsExpected())

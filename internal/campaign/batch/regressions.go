@@ -52,5 +52,5 @@ func (c Cell) playing(f regression.File) Cell {
 	}
 	return Cell{Name: "regression " + filepath.Base(f.Path), Program: c.Program, Sought: f.Sought(),
 		Command: command.With("faults", regression.Faults(f.Path)).Args(),
-		Known:   Known{Entries: c.Entries, Prepare: c.Prepare, Lasts: f.Lasts()}}
+		Entries: c.Entries, Prepare: c.Prepare, Lasts: f.Lasts()}
 }

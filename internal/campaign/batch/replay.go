@@ -155,7 +155,7 @@ func (b Batch) replay(stopCtx, killCtx context.Context, round time.Time, c Cell,
 	limit time.Duration) Replay {
 	p := e.Reproducer
 	r := Replay{Title: e.Failure().Title,
-		Replay: failurerecord.Replay{Entry: e.ID, Of: p.Dir, Outcome: failurerecord.Undecided, Test: b.newTest(c, round)}}
+		Entry: e.ID, Of: p.Dir, Outcome: failurerecord.Undecided, Test: b.newTest(c, round)}
 	arguments := c.again("replay", run, p.Number, p.Budget)
 	if p.Command != nil {
 		arguments = p.Command

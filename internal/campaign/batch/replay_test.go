@@ -59,7 +59,7 @@ func (p *project) respond(command, build string, gone bool, failures ...checker.
 // night runs a batch, and returns the commands that it has started.
 func (p *project) night(verdict record.Verdict, states ...failurerecord.State) string {
 	p.t.Helper()
-	b := Batch{Profile: Profile{Budget: time.Hour, Cells: []Cell{p.cell, p.cell}}, Dir: p.t.TempDir(),
+	b := Batch{Budget: time.Hour, Cells: []Cell{p.cell, p.cell}, Dir: p.t.TempDir(),
 		Results: filepath.Join(p.dir, "results"), OnResult: func(Result) {}}
 	r := b.Run(p.t.Context(), p.t.Context())
 	require.NoError(p.t, r.Write(b.Dir))
@@ -144,7 +144,7 @@ func TestTheWaiversOfAnUnresolvedFailureWork(t *testing.T) {
 	p.cell.Entries = nil
 	p.night(record.Inconclusive, failurerecord.Open)
 
-	b := Batch{Profile: Profile{Cells: []Cell{p.cell}}, Results: filepath.Join(p.dir, "results")}
+	b := Batch{Cells: []Cell{p.cell}, Results: filepath.Join(p.dir, "results")}
 	reasons := b.unresolved(time.Now())
 	require.Len(t, reasons, 1)
 	_, dir, found := strings.Cut(strings.TrimSuffix(reasons[0].Waiver, "`"), "rm -r ")
@@ -156,7 +156,7 @@ func TestTheWaiversOfAnUnresolvedFailureWork(t *testing.T) {
 func TestReplaysRotateWithinAQuarterOfTheBudget(t *testing.T) {
 	require.Equal(t, 15*time.Minute, Profile{Budget: time.Hour, Cells: []Cell{{}}}.forReplays())
 	require.Equal(t, 12*time.Minute,
-		Profile{Budget: time.Hour, Cells: []Cell{{Known: Known{Lasts: 32 * time.Minute}}}}.forReplays())
+		Profile{Budget: time.Hour, Cells: []Cell{{Lasts: 32 * time.Minute}}}.forReplays())
 
 	p := newProject(t)
 	results := filepath.Join(p.dir, "results")
@@ -200,8 +200,8 @@ func TestAKilledCellKeepsItsUnlistedFailure(t *testing.T) {
 // Only the command itself can match an entry against each symptom, before it groups them.
 func TestEveryTestOnRealNodesGetsTheEntriesOfItsProfile(t *testing.T) {
 	for line, flags := range map[string]int{"run": 1, "soak": 1, "sweep --env=netns": 1, "sweep": 0, "check": 0} {
-		cell := Cell{Command: strings.Fields(line)}
-		cell.Entries = []checker.KnownFailure{{Signature: gap.Signature, Link: "1"}}
+		cell := Cell{Command: strings.Fields(line),
+			Entries: []checker.KnownFailure{{Signature: gap.Signature, Link: "1"}}}
 		known, err := cell.knownFlag(cell.Command[0], t.TempDir())
 		require.NoError(t, err)
 		require.Len(t, known, flags, line)
@@ -213,7 +213,7 @@ func TestABatchWarnsOfAnEntryThatMatchesOnlyAnAlias(t *testing.T) {
 	refined.Signature, refined.Alias = gap.Signature+" in load", gap.Signature
 	p.cell.Entries = []checker.KnownFailure{{Signature: gap.Signature, Link: "1"}}
 	p.respond("run", "old", false, refined)
-	r := Batch{Profile: Profile{Budget: time.Hour, Cells: []Cell{p.cell, p.cell}}, Dir: t.TempDir(),
+	r := Batch{Budget: time.Hour, Cells: []Cell{p.cell, p.cell}, Dir: t.TempDir(),
 		OnResult: func(Result) {}}.Run(t.Context(), t.Context())
 	require.Len(t, r.Warnings, 1)
 	require.Contains(t, r.Warnings[0], refined.Signature)
@@ -223,7 +223,7 @@ func TestTheReportsOfABatchWarnOfAnIgnoredDeclaration(t *testing.T) {
 	p, dir := newProject(t), t.TempDir()
 	p.cell.Warnings = []string{"broken has no effect"}
 	p.respond("run", "old", false)
-	r := Batch{Profile: Profile{Budget: time.Hour, Cells: []Cell{p.cell}}, Dir: dir,
+	r := Batch{Budget: time.Hour, Cells: []Cell{p.cell}, Dir: dir,
 		OnResult: func(Result) {}}.Run(t.Context(), t.Context())
 	stored, err := Load(dir)
 	require.NoError(t, err)

@@ -20,7 +20,7 @@ func TestResumeRepeatsOnlyTheInterruptedCell(t *testing.T) {
 		"interrupted": {Cells: []Result{failed, stopped}, Begun: &stopped, Took: failed.Took + stopped.Took},
 	} {
 		require.False(t, before.Complete(), name)
-		b := Batch{Profile: Profile{Cells: []Cell{cell, cell}}}
+		b := Batch{Cells: []Cell{cell, cell}}
 		b.Resume(before)
 		require.Equal(t, []Result{failed}, b.Before.Cells, name)
 		require.Equal(t, failed.Took, b.Before.Took, name)

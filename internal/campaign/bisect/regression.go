@@ -31,8 +31,8 @@ func (s *Summary) AddScript(r Result, system string) {
 	}
 	file := regression.File{System: system, Duration: testDuration(r.Slowest), Script: steps,
 		Settings: regression.SettingsOf(run.Options, steps),
-		Regression: runner.Regression{Title: s.Title, Signature: s.Signature, Failed: r.Failed, Tries: r.Tries,
-			Commit: run.Info.Commit}}
+		Title:    s.Title, Signature: s.Signature, Failed: r.Failed, Tries: r.Tries,
+		Commit: run.Info.Commit}
 	// The build says nothing about the code of nodes that are in memory, or that somebody else has started.
 	if o := run.Options; o.Environment != memory.Name && o.Endpoints == nil && o.Pods == nil && len(o.Containers) == 0 {
 		file.Build = run.Info.Build

@@ -61,7 +61,7 @@ type Outcome struct {
 
 // Part returns the run as a part of its test.
 func (o Outcome) Part() outcome.Outcome {
-	return outcome.Outcome{Seed: o.Seed, Report: checker.Report{Verdict: o.Verdict, Reasons: o.Reasons}}
+	return outcome.Outcome{Seed: o.Seed, Verdict: o.Verdict, Reasons: o.Reasons}
 }
 
 // Failed reports whether the run keeps its test from passing, whatever the other runs show.

@@ -46,7 +46,7 @@ func firstStart(id int) nemesis.Planned {
 func TestStatesComeFromTheHistory(t *testing.T) {
 	event := func(id int, phase nemesis.Phase, start, end time.Duration) nemesis.Event {
 		return nemesis.Event{ID: id, Phase: phase, Start: start, End: end, Seed: new(uint64), Follows: id - 1,
-			Leaders: []string{"n1"}, Outcome: nemesis.Outcome{Targets: []string{"n2"}}}
+			Leaders: []string{"n1"}, Targets: []string{"n2"}}
 	}
 	events := []nemesis.Event{event(1, nemesis.Install, 1000*ms, 1100*ms), event(1, nemesis.Heal, 2000*ms, 2100*ms),
 		event(2, nemesis.Install, 2600*ms, 2700*ms), event(2, nemesis.Heal, 2800*ms, 2900*ms)}

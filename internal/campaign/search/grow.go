@@ -209,7 +209,7 @@ func (g *searching) nextKind(room Room) (light, fits bool) {
 
 func (g *searching) startAdditional(light bool, length time.Duration) {
 	of := g.additionalSize(light)
-	a := &attempt{Facts: clusters.Facts{Role: clusters.Additional, Smaller: of.nodes < g.plannedSize().nodes},
+	a := &attempt{Role: clusters.Additional, Smaller: of.nodes < g.plannedSize().nodes,
 		worker: g.newWorker(0), setup: g.additional(of, length)}
 	if light {
 		g.growth.lights++

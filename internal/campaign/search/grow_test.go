@@ -108,7 +108,7 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 	r := checker.Report{Verdict: record.Pass, Stats: stats.Stats{OK: 1}, Scope: &record.Scope{Injected: []string{own}}}
 	if m.Additional() {
 		err = run.Fault(nemesis.Event{ID: 1, Fault: own, Seed: &s.Options.Seed, Phase: nemesis.Install,
-			Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled}})
+			Result: nemesis.ResultInstalled})
 	} else if !m.Leads {
 		r.Scope.Injected = nil
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"coup/checker"
-	"coup/internal/judge/clusters"
 	"coup/internal/judge/failure"
 	"coup/internal/judge/outcome"
 	"coup/internal/run/imageplan"
@@ -72,7 +71,7 @@ func (g *searching) plan(w *worker) *attempt {
 		setup.Options.Share, setup.Options.Required = share, share.Of(setup.Options.Required)
 	}
 	g.nextSeed, w.clusters = setup.Options.Seed+1, w.clusters+1
-	return &attempt{Facts: clusters.Facts{Worker: w.index, Partial: len(omitted) > 0}, worker: w, setup: setup,
+	return &attempt{Worker: w.index, Partial: len(omitted) > 0, worker: w, setup: setup,
 		avoiding: avoiding, broad: broad, focused: focused}
 }
 

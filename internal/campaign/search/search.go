@@ -350,7 +350,7 @@ var errStopped = errors.New("another cluster failed")
 // stopOthersIfDecided ends the other clusters if the report of one that is still being removed decides the search.
 // They are then all removed at the same time.
 func (g *searching) stopOthersIfDecided(a *attempt, report checker.Report) {
-	c := Cluster{Conclusion: runner.Conclusion{Report: report}, Facts: a.Facts}
+	c := Cluster{Report: report, Facts: a.Facts}
 	g.noteCompany(a, &c)
 	run := g.result.record()
 	run.Clusters = append(run.Clusters, c.record())

@@ -55,7 +55,7 @@ func TestAFixNeedsTheCellsOfAllShards(t *testing.T) {
 			r.Observe(failing(tonight.Add(-time.Hour)))
 			r.Entries[0].Fixed = &failurerecord.Moment{At: tonight}
 		}))
-		cells := &batch.Report{Cells: []batch.Result{{Cell: batch.Cell{Subject: subject}, Test: c.test}}}
+		cells := &batch.Report{Cells: []batch.Result{{Subject: subject, Test: c.test}}}
 		all := []Record{{Shard: Shard{1, 2}, Command: []string{"batch"}, Began: tonight, Ended: true, results: results},
 			{Shard: Shard{2, 2}, Began: tonight, Ended: c.ended, Cells: cells}}
 		for _, into := range []string{t.TempDir(), results} {

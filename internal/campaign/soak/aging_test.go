@@ -49,8 +49,8 @@ func inProcessSoak(t *testing.T, buggy bool) Soak {
 	o, system := shortWindows(t), senile{inprocess.NewRegisters(), new(atomic.Bool)}
 	o.Duration, o.Rate, o.StopAtViolation = time.Hour, 500, true
 	return Soak{Window: time.Second, WindowEnded: func(w Window) { system.old.Store(buggy && w.Number >= 2) },
-		Setup: runner.Setup{Options: o, System: system, Observer: runner.Silent{},
-			Start: func(context.Context, cluster.Options) (cluster.Cluster, error) { return inprocess.Cluster{}, nil }}}
+		Options: o, System: system, Observer: runner.Silent{},
+		Start: func(context.Context, cluster.Options) (cluster.Cluster, error) { return inprocess.Cluster{}, nil }}
 }
 
 // Catches a replay that passes a bug which needs an old cluster, and reports that hide or repeat its message.

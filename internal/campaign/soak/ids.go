@@ -59,7 +59,7 @@ func (m *idMemory) add(e history.Event, window int, clock time.Duration) (repeat
 	g := m.IDs[at]
 	first := history.Event{Time: g.Time, Process: g.Process, Type: history.OK, F: e.F, Key: e.Key, Value: e.Value}
 	// A repetition within one window is in that window's history.
-	return record.Look{Stored: record.Stored{Read: first, Run: g.Window}, Again: e, Clock: clock}, g.Window != window
+	return record.Look{Read: first, Run: g.Window, Again: e, Clock: clock}, g.Window != window
 }
 
 // thin reduces the IDs before the latest half to a sample that leaves a quarter of the memory free.

@@ -13,7 +13,7 @@ import (
 )
 
 var descriptorLeak = growth.Trend{Metric: growth.Files, Node: "n1",
-	Rise: growth.Rise{From: 10, To: 110, Excess: 100, Over: time.Minute}}
+	From: 10, To: 110, Excess: 100, Over: time.Minute}
 
 // optional is a system like limited, whose user has not asked for its limits.
 type optional struct{ limited }

@@ -83,12 +83,12 @@ func TestASoakOutlasts500MembersInNamespaces(t *testing.T) {
 	var used []map[string]int
 	added := map[string]bool{}
 	report, err := Soak{
-		Setup: runner.Setup{Options: o, System: inprocess.NewRegisters(), Observer: runner.Silent{},
-			Start: func(ctx context.Context, o cluster.Options) (_ cluster.Cluster, err error) {
-				o.Software, o.Binary = fakenode.System{}, os.Getenv(nodeVariable)
-				c, err = netns.Start(ctx, o)
-				return c, err
-			}},
+		Options: o, System: inprocess.NewRegisters(), Observer: runner.Silent{},
+		Start: func(ctx context.Context, o cluster.Options) (_ cluster.Cluster, err error) {
+			o.Software, o.Binary = fakenode.System{}, os.Getenv(nodeVariable)
+			c, err = netns.Start(ctx, o)
+			return c, err
+		},
 		Window: time.Second,
 		WindowEnded: func(w Window) {
 			require.Equal(t, record.Pass, w.Verdict, "%v", w.Report.Reasons)

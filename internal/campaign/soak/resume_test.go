@@ -81,7 +81,7 @@ func TestOnlyTheTimeOfTestingCounts(t *testing.T) {
 
 func TestRecordsOfSchema1AreMigrated(t *testing.T) {
 	holes := []string{"Too few operations succeeded.", "stop, injected at 3s, was not proven active: it hung."}
-	line := soakFile{Schema: 1, Window: &windowRecord{Window: Window{Took: time.Minute}}}
+	line := soakFile{Schema: 1, Window: &windowRecord{Took: time.Minute}}
 	r := &line.Window.Report
 	r.Coverage.Holes = holes
 	line.Ended = new(endRecord)

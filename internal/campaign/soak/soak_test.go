@@ -25,7 +25,7 @@ import (
 // A soak's verdict is the worst verdict of its windows, except that coverage is checked across all windows together.
 func TestWindowsAddUp(t *testing.T) {
 	soak := func() *soaking {
-		return &soaking{Soak: Soak{WindowEnded: func(Window) {}}, report: Report{Verdict: record.Pass, Dir: t.TempDir()}}
+		return &soaking{WindowEnded: func(Window) {}, report: Report{Verdict: record.Pass, Dir: t.TempDir()}}
 	}
 	few := record.Reason{Verdict: record.Inconclusive, Checker: checker.NameCoverage, Text: "Only 3.",
 		Gap: record.GapCoverage}
@@ -128,7 +128,7 @@ func TestAnOutageCountsAcrossWindows(t *testing.T) {
 		after, before time.Duration
 		want          record.Verdict
 	}{{9 * time.Second, 9 * time.Second, record.Pass}, {12 * time.Second, 12 * time.Second, record.Unavailable}} {
-		k := &soaking{Soak: Soak{WindowEnded: func(Window) {}}, report: newReport(t.TempDir()), again: true}
+		k := &soaking{WindowEnded: func(Window) {}, report: newReport(t.TempDir()), again: true}
 		require.NoError(t, k.addWindow(Window{Number: 1, OK: 5, Before: time.Minute, After: c.after}, nil))
 		require.NoError(t, k.addWindow(Window{Number: 2, OK: 5, Before: c.before}, nil))
 		require.Equal(t, c.want, k.report.Verdict)
@@ -140,7 +140,7 @@ func TestAnOutageCountsAcrossWindows(t *testing.T) {
 
 func TestStarvationPutsAnOutageAcrossWindowsInDoubt(t *testing.T) {
 	const idle, starved = 12 * time.Second, 3 * time.Second
-	k := &soaking{Soak: Soak{WindowEnded: func(Window) {}}, report: newReport(t.TempDir())}
+	k := &soaking{WindowEnded: func(Window) {}, report: newReport(t.TempDir())}
 	require.NoError(t, k.addWindow(Window{Number: 1, OK: 5, After: idle, StarvedAfter: starved}, nil))
 	require.NoError(t, k.addWindow(Window{Number: 2, OK: 5, Before: idle, StarvedBefore: starved}, nil))
 	require.Equal(t, record.Inconclusive, k.report.Verdict)
@@ -151,7 +151,7 @@ func TestStarvationPutsAnOutageAcrossWindowsInDoubt(t *testing.T) {
 func TestAKilledSoakLeavesItsWindows(t *testing.T) {
 	dir := t.TempDir()
 	options := runner.Defaults()
-	written := &soaking{Soak: Soak{Setup: runner.Setup{Options: options}}, report: newReport(dir)}
+	written := &soaking{Options: options, report: newReport(dir)}
 	plan := []record.Plan{{Fault: "split", Count: 1, KeepsQuorum: true}}
 	row := progress.CoverageRow{Fault: "split", KeepsQuorum: true, Windows: 1, Owed: 1, OKAfter: 50}
 	for _, c := range []*progress.Count{&row.Read, &row.Write, &row.CAS} {
@@ -214,7 +214,7 @@ func soakDir(t *testing.T, windows ...windowRecord) *soaking {
 	require.NoError(t, err)
 	dir := filepath.Join(t.TempDir(), "soak", "it") // the parent directory holds the link to the latest run
 	require.NoError(t, os.MkdirAll(dir, 0o755))
-	k := &soaking{Soak: Soak{Setup: runner.Setup{Options: o, Observer: runner.Silent{}}, WindowEnded: func(Window) {}},
+	k := &soaking{Options: o, Observer: runner.Silent{}, WindowEnded: func(Window) {},
 		report: newReport(dir)}
 	require.NoError(t,
 		k.appendRecord(soakFile{Begun: &startRecord{At: time.Now().Add(-time.Hour), Window: time.Minute,
@@ -252,7 +252,7 @@ func TestAKilledSoakResumes(t *testing.T) {
 	require.NoError(t, again.mark.Close())
 
 	require.NoError(t,
-		again.appendRecord(soakFile{Window: &windowRecord{Window: Window{Number: 4, OK: 30, Took: time.Minute},
+		again.appendRecord(soakFile{Window: &windowRecord{Number: 4, OK: 30, Took: time.Minute,
 			Since: 2 * time.Minute}}))
 	require.NoError(t, again.appendRecord(soakFile{Ended: &endRecord{Verdict: record.Pass, Took: 3 * time.Minute,
 		Windows: 4}}))
@@ -291,7 +291,7 @@ func TestAViolationInAnInterruptedWindowCounts(t *testing.T) {
 
 // Catches inconclusive windows that are kept until they fill the disk, and logs that grow without bound.
 func TestDiskUsageIsBounded(t *testing.T) {
-	k := &soaking{Soak: Soak{WindowEnded: func(Window) {}}, report: newReport(t.TempDir())}
+	k := &soaking{WindowEnded: func(Window) {}, report: newReport(t.TempDir())}
 	for n := range maxKeptWindows + 5 {
 		dir := filepath.Join(k.report.Dir, windowsDir, fmt.Sprint(n))
 		require.NoError(t, os.MkdirAll(dir, 0o755))

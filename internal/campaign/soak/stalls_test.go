@@ -38,7 +38,7 @@ func TestOnlyWhatAStallExplainsIsRepeated(t *testing.T) {
 }
 
 func TestAStalledWindowIsRepeatedAFewTimes(t *testing.T) {
-	k := &soaking{Soak: Soak{WindowEnded: func(Window) {}}, report: newReport(t.TempDir())}
+	k := &soaking{WindowEnded: func(Window) {}, report: newReport(t.TempDir())}
 	add := func(reasons ...record.Reason) {
 		w := Window{Number: k.recorded + 1, OK: 9, Report: checker.Report{Reasons: reasons}}
 		w.Stalled = k.mayRepeat(frozen, reasons)

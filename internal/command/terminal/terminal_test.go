@@ -27,7 +27,7 @@ func TestLiveTerminal(t *testing.T) {
 		term.Progress(runner.Progress{Now: time.Hour, Left: time.Hour, OK: 123456789, Fail: 12345, Info: 1234, Rate: 12345,
 			Leader: "n12", Term: 123, Fault: "isolate-leader n12"})
 		require.NotContains(t, out.String(), "\n")
-		for _, line := range strings.Split(out.String(), "\r") {
+		for line := range strings.SplitSeq(out.String(), "\r") {
 			require.Less(t, utf8.RuneCountInString(escape.ReplaceAllString(line, "")), width)
 		}
 		term.Note(0, "permanent")

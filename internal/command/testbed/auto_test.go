@@ -40,7 +40,7 @@ func TestAutoChoosesTheEnvironmentThatTestsTheMost(t *testing.T) {
 		lacking := func(name, lacks string) Environment {
 			return Environment{Name: name, Capabilities: func(context.Context) (found []cluster.Capability) {
 				probed = append(probed, name)
-				for _, name := range strings.Fields(all) {
+				for name := range strings.FieldsSeq(all) {
 					found = append(found, cluster.Capability{Name: name, Optional: name != "required", Detail: "absent",
 						OK: !slices.Contains(strings.Fields(lacks), name)})
 				}

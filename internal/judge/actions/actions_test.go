@@ -21,7 +21,7 @@ func TestEveryKindOfFaultBecomesActionsOnNodes(t *testing.T) {
 			{Op: membership.Remove, Member: "n3", Node: "n1", Invoke: 4, Result: membership.OK}},
 		Failures: []membership.Failure{{Kind: "paused", Node: "n1", Start: 5, End: 6}},
 	}}
-	call := record.MaintenanceCall{Span: record.Span{From: 2}, Operation: "compact", Node: "n2", Succeeded: true}
+	call := record.MaintenanceCall{From: 2, Operation: "compact", Node: "n2", Succeeded: true}
 	all := Of(record.Evidence{
 		Faults: []record.Fault{round, reconfiguration, {Attempt: record.Skipped},
 			{Routine: true, Maintenance: []record.MaintenanceCall{call, call}}},

@@ -75,7 +75,7 @@ func TestAKnownFailureDoesNotExcuseADoubtBesideIt(t *testing.T) {
 func TestAKnownAnomalyDoesNotExcuseAStall(t *testing.T) {
 	ended := record.Reason{Verdict: record.Inconclusive, Checker: checker.NameRun, Text: "Interrupted after 2m0s."}
 	for name, counts := range map[string]bool{checker.NameLinearizability: true, checker.NameProcesses: false} {
-		c := Cluster{Facts: Facts{Stalled: true}}
+		c := Cluster{Stalled: true}
 		c.Report.DistinctFailures = []checker.Failure{{Verdict: record.Violation, Checker: name, Known: "x"}}
 		require.Equal(t, counts, c.bears(ended, true), name)
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"coup/checker/excuses"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/systems"
@@ -26,7 +25,7 @@ func atZero(time.Time) time.Duration { return 0 }
 func classify(patterns systems.ExitPatterns, d cluster.Death, log []string) record.Reason {
 	d.Log = log
 	i := Rules{Patterns: Patterns(patterns)}.Incident(d, atZero)
-	e := exit{Symptom: excuses.Symptom{Incident: i}, diagnosis: diagnose(*i.Exit, i.Log, Patterns(patterns))}
+	e := exit{Incident: i, diagnosis: diagnose(*i.Exit, i.Log, Patterns(patterns))}
 	reason := record.Reason{Verdict: record.Harness, Text: e.describe(), Details: e.excerpt}
 	if e.crashed {
 		reason.Verdict = record.Violation

@@ -37,7 +37,7 @@ func fresh() *story {
 	rules := common
 	rules.ParentRestartTime = cluster.ParentRestartTime
 	return &story{rules: rules, began: -1,
-		Evidence: record.Evidence{Timeline: record.Timeline{Load: seconds(2), End: seconds(200)}}}
+		Timeline: record.Timeline{Load: seconds(2), End: seconds(200)}}
 }
 
 func serving() *story { return fresh().serves(1) }

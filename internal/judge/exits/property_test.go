@@ -30,7 +30,7 @@ const injected, healed, quiet = 20 * time.Second, 30 * time.Second, 70 * time.Se
 func passing(f nemesis.Fault) record.Evidence {
 	event := nemesis.Event{ID: 1, Fault: f.Name, Kind: catalogue.KindOf(f), Effect: f.Declared(), Phase: nemesis.Install,
 		Start: injected, End: injected + time.Second,
-		Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: members[:1]}}
+		Result: nemesis.ResultInstalled, Targets: members[:1]}
 	if f.Class == nemesis.ClassClock {
 		event.Clocks = map[string]cluster.ClockFaults{"n1": {Jump: time.Minute}}
 	}

@@ -66,7 +66,7 @@ func TestTheErrorOfADeadThreadSurvivesShortening(t *testing.T) {
 	l := OpenLogs(t.TempDir(), Patterns{})
 	var last []string
 	for range maxReports + 1 {
-		last = l.threadReport(match{Incident: record.Incident{Log: strings.Split(pythonDeath+"ValueError: x", "\n")}})
+		last = l.threadReport(match{Log: strings.Split(pythonDeath+"ValueError: x", "\n")})
 	}
 	require.Len(t, last, shortReport)
 	message, _ := threadError(last)

@@ -71,8 +71,8 @@ func TestASuspectInARoundQuotesTheLinesThatFollowedIt(t *testing.T) {
 
 func TestMaintenanceWithoutAResponseCanBeASuspect(t *testing.T) {
 	for outcome, unproven := range map[history.Type]bool{history.Info: false, history.Fail: true} {
-		install := nemesis.Event{Phase: nemesis.Install, Outcome: nemesis.Outcome{Result: nemesis.ResultIndeterminate,
-			Targets: []string{"n1"}, Maintenance: []nemesis.MaintenanceCall{{Node: "n1", Outcome: outcome}}}}
+		install := nemesis.Event{Phase: nemesis.Install, Result: nemesis.ResultIndeterminate,
+			Targets: []string{"n1"}, Maintenance: []nemesis.MaintenanceCall{{Node: "n1", Outcome: outcome}}}
 		action := actions.InScript(nemesis.ScriptAction{Operation: "compact", Install: install})
 		require.Equal(t, unproven, newFault(action).unproven)
 	}
@@ -85,7 +85,7 @@ func TestASuspectSaysOnlyWhatCoupDid(t *testing.T) {
 	pause.Outcome = nemesis.Outcome{Targets: []string{"n2"}, Links: []cluster.Link{{From: "n4", To: "n1"}},
 		Processes: map[string]cluster.ProcessState{"n2": {State: "paused"}}}
 	pause.Effect.Process = faultspec.ProcessPaused
-	exited := nemesis.Event{Phase: nemesis.Heal, End: 3 * time.Second, Outcome: nemesis.Outcome{Processes: dead}}
+	exited := nemesis.Event{Phase: nemesis.Heal, End: 3 * time.Second, Processes: dead}
 	require.Equal(t, "n2 was paused during a partition from 1.0s to 3.0s (split-vote)",
 		joinFaults([]nemesis.Event{pause, exited})[0].action(new(symptom)))
 
@@ -116,7 +116,7 @@ func TestASuspectNamesItsNodesAndLinks(t *testing.T) {
 			{Fault: fault, Phase: nemesis.Install, Start: time.Second, End: 3 * time.Second, Leaders: []string{"n2"},
 				Outcome: install},
 			{Fault: fault, Phase: nemesis.Heal, End: 4 * time.Second, Outcome: heal},
-		})[0].describe(&symptom{Reason: record.Reason{Anomaly: new(record.Anomaly)}}).Text
+		})[0].describe(&symptom{Anomaly: new(record.Anomaly)}).Text
 	}
 	leader := []string{"n2"}
 	last := nemesis.Between([]string{"n1", "n2"}, []string{"n3"})

@@ -26,8 +26,8 @@ func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Se
 // injected returns the events of a fault that hits nodes, of which n1 is the leader.
 func injected(id int, name string, from, to float64, nodes ...string) []nemesis.Event {
 	install := nemesis.Event{ID: id, Fault: name, Phase: nemesis.Install, Start: seconds(from), End: seconds(from + 0.1),
-		Leaders: []string{"n1"}, Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: nodes,
-			Processes: map[string]cluster.ProcessState{}}}
+		Leaders: []string{"n1"}, Result: nemesis.ResultInstalled, Targets: nodes,
+		Processes: map[string]cluster.ProcessState{}}
 	for _, node := range nodes {
 		switch {
 		case strings.HasPrefix(name, "kill"), name == "torn-write":
@@ -37,7 +37,7 @@ func injected(id int, name string, from, to float64, nodes ...string) []nemesis.
 		}
 	}
 	return []nemesis.Event{install, {ID: id, Fault: name, Phase: nemesis.Heal, Start: seconds(to), End: seconds(to),
-		Outcome: nemesis.Outcome{Result: nemesis.ResultHealed}}}
+		Result: nemesis.ResultHealed}}
 }
 
 func events(faults ...[]nemesis.Event) (all []nemesis.Event) {

@@ -28,7 +28,7 @@ func onN1(id int, name string, from, to time.Duration, o nemesis.Outcome) []neme
 	return []nemesis.Event{
 		{ID: id, Fault: name, Phase: nemesis.Install, Start: from, End: from + time.Second/2, Outcome: o},
 		{ID: id, Fault: name, Phase: nemesis.Heal, Start: to, End: to,
-			Outcome: nemesis.Outcome{Result: nemesis.ResultHealed}},
+			Result: nemesis.ResultHealed},
 	}
 }
 

@@ -13,17 +13,17 @@ import (
 func TestOnlyEvidenceDismissesASuspect(t *testing.T) {
 	dirs := []string{"/archive"}
 	for want, suspects := range [][]Suspect{{
-		{Conditions: Conditions{Outcome: Recovered, Passes: 2, WithoutPeers: true}},
-		{Conditions: Conditions{Outcome: Recovered, Passes: 2, Impatient: true}},
-		{Conditions: Conditions{Outcome: Recovered, Passes: 3}, Outside: dirs},
-		{Conditions: Conditions{Outcome: ControlFailed}, Outside: dirs},
+		{Outcome: Recovered, Passes: 2, WithoutPeers: true},
+		{Outcome: Recovered, Passes: 2, Impatient: true},
+		{Outcome: Recovered, Passes: 3, Outside: dirs},
+		{Outcome: ControlFailed, Outside: dirs},
 	}, {
-		{Conditions: Conditions{Outcome: Recovered, Passes: 1, WithoutPeers: true}},
-		{Conditions: Conditions{Outcome: Recovered, Passes: 3}},
-		{Conditions: Conditions{Outcome: ControlFailed, WithoutPeers: true}},
-		{Conditions: Conditions{Outcome: Undecided, Passes: 3, Impatient: true}},
-		{Conditions: Conditions{Outcome: Replaced}},
-		{Conditions: Conditions{Outcome: Untried}, Outside: dirs},
+		{Outcome: Recovered, Passes: 1, WithoutPeers: true},
+		{Outcome: Recovered, Passes: 3},
+		{Outcome: ControlFailed, WithoutPeers: true},
+		{Outcome: Undecided, Passes: 3, Impatient: true},
+		{Outcome: Replaced},
+		{Outcome: Untried, Outside: dirs},
 	}} {
 		for _, s := range suspects {
 			require.Len(t, Doubts([]Suspect{s}), want, "%+v", s.Conditions)

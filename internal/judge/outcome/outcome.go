@@ -50,7 +50,7 @@ type Outcome struct {
 
 // Of returns an outcome that has only a verdict, and the texts of its reasons.
 func Of(name string, verdict record.Verdict, reasons ...string) Outcome {
-	o := Outcome{Name: name, Report: checker.Report{Verdict: verdict}}
+	o := Outcome{Name: name, Verdict: verdict}
 	for _, text := range reasons {
 		o.Reasons = append(o.Reasons, record.Reason{Text: text})
 	}
@@ -74,7 +74,7 @@ func OfRun(dir string, r checker.Report) Outcome { return Outcome{Kind: Run, Dir
 // none, or is not complete. There is one exception: parts with Votes that merely tested too little are outvoted by as
 // many that passed.
 func Combine(complete bool, parts ...Outcome) Outcome {
-	whole := Outcome{Report: checker.Report{Verdict: record.Pass}, Parts: parts}
+	whole := Outcome{Verdict: record.Pass, Parts: parts}
 	lead := 0 // of the votes for a pass
 	for _, part := range parts {
 		if part.Votes > 0 && part.TestedTooLittle() {

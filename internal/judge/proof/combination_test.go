@@ -30,15 +30,15 @@ func TestTheActionsOfAScriptNeedEvidence(t *testing.T) {
 		"was not seen to lead":      func(o *nemesis.Outcome) { o.Combination.Actions[2].Heal.Leaders = nil },
 		"actions were not recorded": func(o *nemesis.Outcome) { o.Combination = nil },
 	} {
-		install := nemesis.Event{ID: 1, Fault: player.CombinationFault, Phase: nemesis.Install, Outcome: nemesis.Outcome{
-			Result: nemesis.ResultInstalled}}
-		heal := nemesis.Event{ID: 1, Fault: player.CombinationFault, Phase: nemesis.Heal, Outcome: nemesis.Outcome{
+		install := nemesis.Event{ID: 1, Fault: player.CombinationFault, Phase: nemesis.Install,
+			Result: nemesis.ResultInstalled}
+		heal := nemesis.Event{ID: 1, Fault: player.CombinationFault, Phase: nemesis.Heal,
 			Result: nemesis.ResultHealed, Targets: []string{"n1"}, Links: []cluster.Link{link}, Probes: probes(3),
 			Processes: map[string]cluster.ProcessState{"n1": {State: "running", PID: 2}},
 			Combination: &nemesis.Combination{Actions: []nemesis.ScriptAction{
 				action("", "split", nemesis.Outcome{Links: []cluster.Link{link}, Probes: probes(0)}),
 				action("", "kill-node", nemesis.Outcome{Processes: map[string]cluster.ProcessState{"n1": {State: "dead"}}}),
-				action(nemesis.TransferLeadership, player.CombinationFault, nemesis.Outcome{})}}}}
+				action(nemesis.TransferLeadership, player.CombinationFault, nemesis.Outcome{})}}}
 		damage(&heal.Outcome)
 		found := Examine([]nemesis.Event{install, heal}, Run{})
 		if want == "" {

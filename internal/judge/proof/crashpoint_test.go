@@ -22,11 +22,10 @@ func TestACrashPointNeedsTheReportOfTheDisk(t *testing.T) {
 			e.CrashPoint.Also = &nemesis.CrashPoint{Node: "n2", Hit: e.CrashPoint.Hit}
 		},
 	} {
-		e := nemesis.Event{ID: 1, Fault: "kill@rename snap/*", Phase: nemesis.Install, Outcome: nemesis.Outcome{
+		e := nemesis.Event{ID: 1, Fault: "kill@rename snap/*", Phase: nemesis.Install,
 			Result: nemesis.ResultInstalled, Targets: []string{"n1"},
 			Processes:  map[string]cluster.ProcessState{"n1": {State: "dead"}},
-			CrashPoint: &nemesis.CrashPoint{Node: "n1", Hit: &crashpoint.Hit{Point: "rename snap/# to snap/db"}},
-		}}
+			CrashPoint: &nemesis.CrashPoint{Node: "n1", Hit: &crashpoint.Hit{Point: "rename snap/# to snap/db"}}}
 		change(&e)
 		discrepancies := Examine([]nemesis.Event{e}, Run{})
 		if want == "" {

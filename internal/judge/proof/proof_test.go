@@ -235,7 +235,7 @@ var examples = []example{
 		fault: "kill-leader@fsync", targets: []string{"n1"},
 		install: func(e *nemesis.Event) {
 			e.Processes = process("n1", "dead", 0)
-			e.Sprung = &nemesis.Sprung{Node: "n1", Moment: cluster.Moment{Event: "fsync"}, Left: time.Second}
+			e.Sprung = &nemesis.Sprung{Node: "n1", Event: "fsync", Left: time.Second}
 		},
 		heal: func(e *nemesis.Event) { e.Processes = process("n1", "running", 8) },
 		lies: map[string]func(install, heal *nemesis.Event){
@@ -247,12 +247,12 @@ var examples = []example{
 
 // play returns the events of a run in which n1 had pid 5 before the fault.
 func (x example) play() (before, install, heal nemesis.Event) {
-	before = nemesis.Event{ID: 1, Fault: "unknown", Phase: nemesis.Install, Outcome: nemesis.Outcome{
-		Result: nemesis.ResultIndeterminate, Processes: process("n1", "running", 5)}}
+	before = nemesis.Event{ID: 1, Fault: "unknown", Phase: nemesis.Install,
+		Result: nemesis.ResultIndeterminate, Processes: process("n1", "running", 5)}
 	install = nemesis.Event{ID: 2, Fault: x.fault, Phase: nemesis.Install, Start: time.Second, End: 2 * time.Second,
-		Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: x.targets}}
+		Result: nemesis.ResultInstalled, Targets: x.targets}
 	heal = nemesis.Event{ID: 2, Fault: x.fault, Phase: nemesis.Heal, Start: 3 * time.Second, End: 4 * time.Second,
-		Outcome: nemesis.Outcome{Result: nemesis.ResultHealed, Targets: x.targets}}
+		Result: nemesis.ResultHealed, Targets: x.targets}
 	x.install(&install)
 	x.heal(&heal)
 	return before, install, heal
@@ -357,7 +357,7 @@ func TestFaultsOfASystemsOwnAreHeldToTheirKind(t *testing.T) {
 				End: 2 * time.Second, Outcome: c.install}
 			install.Result, install.Targets = nemesis.ResultInstalled, []string{"n1"}
 			heal := nemesis.Event{ID: 1, Fault: "eclipse", Kind: c.kind, Phase: nemesis.Heal, Start: 3 * time.Second,
-				End: 4 * time.Second, Outcome: nemesis.Outcome{Result: nemesis.ResultHealed, Targets: []string{"n1"}}}
+				End: 4 * time.Second, Result: nemesis.ResultHealed, Targets: []string{"n1"}}
 			if len(install.Processes) > 0 {
 				heal.Processes = process("n1", "running", 8)
 			}

@@ -43,7 +43,7 @@ func TestExamplesShowTheirAnomaly(t *testing.T) {
 
 func operations(t *testing.T, line string) history.Value {
 	var all []history.Value
-	for _, text := range strings.Split(line, ", ") {
+	for text := range strings.SplitSeq(line, ", ") {
 		words := strings.Fields(text)
 		if words[0] == "append" {
 			n, err := strconv.Atoi(words[1])
@@ -54,14 +54,14 @@ func operations(t *testing.T, line string) history.Value {
 		var held []history.Value
 		_, list, _ := strings.Cut(text, " = ")
 		if words[0] == "scan" {
-			for _, key := range strings.Fields(strings.Trim(list, "[]")) {
+			for key := range strings.FieldsSeq(strings.Trim(list, "[]")) {
 				held = append(held, history.ListOf(history.Text(key), history.ListOf(history.Int(1))))
 			}
 			begins := history.Text(strings.TrimSuffix(words[1], "…"))
 			all = append(all, history.ListOf(history.Text("scan"), begins, history.ListOf(held...)))
 			continue
 		}
-		for _, word := range strings.Fields(strings.Trim(list, "[]")) {
+		for word := range strings.FieldsSeq(strings.Trim(list, "[]")) {
 			n, err := strconv.Atoi(word)
 			require.NoError(t, err)
 			held = append(held, history.Int(n))

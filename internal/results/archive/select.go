@@ -17,7 +17,7 @@ func Select(results, names string, find func(results, name string) (dir string, 
 			*to = append(*to, r)
 		}
 	}
-	for _, name := range strings.Split(names, ",") {
+	for name := range strings.SplitSeq(names, ",") {
 		if !strings.ContainsAny(name, "*?[") {
 			dir, err := find(results, strings.TrimSpace(name))
 			if err != nil {

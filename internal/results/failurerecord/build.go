@@ -101,7 +101,7 @@ func (h *History) addPass(t *Test) {
 	if i := slices.IndexFunc(h.Passed, same); i >= 0 {
 		earlier = h.Passed[i]
 	}
-	pass := PassedBuild{Moment: Moment{At: t.At, Run: t.Run, Build: t.Passed}, Settings: t.Settings, Program: t.Program,
+	pass := PassedBuild{At: t.At, Run: t.Run, Build: t.Passed, Settings: t.Settings, Program: t.Program,
 		Injected: union(earlier.Injected, t.Injected), Operations: union(earlier.Operations, t.Operations)}
 	h.Passed = latest(append(slices.DeleteFunc(h.Passed, same), pass), maxPassedBuilds)
 }

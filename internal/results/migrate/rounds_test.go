@@ -57,7 +57,7 @@ func TestAStoredRoundBecomesAScript(t *testing.T) {
 }
 
 func TestEveryKindOfStoredStepHasAScript(t *testing.T) {
-	for _, kind := range strings.Fields("partition kill pause depose elect remove hold reset maintain load idle") {
+	for kind := range strings.FieldsSeq("partition kill pause depose elect remove hold reset maintain load idle") {
 		step := storedStep{Kind: kind, Rank: 1, Operation: "compact", Load: "lull", Audit: true, Restart: true}
 		require.NotEmpty(t, scriptOf("", &storedRound{Steps: []storedStep{step}}), kind)
 	}

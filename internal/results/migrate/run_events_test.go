@@ -34,7 +34,7 @@ func TestFaultEventsGetTheFactsThatTheyLack(t *testing.T) {
 		return OpenRun(t.TempDir(), version).Faults([]Event{{Event: e}})[0]
 	}
 	stored := nemesis.Event{ID: -1, Fault: "kill-node", Phase: nemesis.Install, Brief: true,
-		Outcome: nemesis.Outcome{Reason: "n1: it was still running 5s after SIGTERM, and was killed"}}
+		Reason: "n1: it was still running 5s after SIGTERM, and was killed"}
 	require.Equal(t, stored, convert(RunVersion, stored))
 	e := convert(2, stored)
 	require.True(t, e.FirstStart)
@@ -42,13 +42,13 @@ func TestFaultEventsGetTheFactsThatTheyLack(t *testing.T) {
 	require.Equal(t, faultspec.FilesUnsynced, e.Effect.Files)
 	require.Equal(t, new(true), e.HungShutdown)
 
-	e = convert(0, nemesis.Event{Fault: "split", Phase: nemesis.Install, Outcome: nemesis.Outcome{Shown: &nemesis.Shown{}}})
+	e = convert(0, nemesis.Event{Fault: "split", Phase: nemesis.Install, Shown: &nemesis.Shown{}})
 	require.Equal(t, &nemesis.Kind{Class: nemesis.ClassOperator}, e.Kind)
 	require.Empty(t, e.Effect.Files, "a custom fault may do anything, whatever its name")
 
 	for _, note := range noRollbackTexts {
 		for reason, want := range map[string]string{note + "new format": "", "timeout; " + note + "new format": "timeout"} {
-			healed := nemesis.Event{Phase: nemesis.Heal, Outcome: nemesis.Outcome{Result: nemesis.ResultHealed, Reason: reason}}
+			healed := nemesis.Event{Phase: nemesis.Heal, Result: nemesis.ResultHealed, Reason: reason}
 			require.Equal(t, want, convert(2, healed).StepError())
 		}
 	}

@@ -37,7 +37,7 @@ func TestARunGetsTodaysNamesExceptForItsOwnFaults(t *testing.T) {
 	require.Equal(t, "burst", info.Options.Schedule[0].Load)
 	require.Equal(t, map[string]int{"workers": 2}, info.Options.Share)
 
-	events := OpenRun(dir, 2).Faults([]Event{{Event: nemesis.Event{Fault: "island"}}, {Event: nemesis.Event{Fault: "rehang"}}})
+	events := OpenRun(dir, 2).Faults([]Event{{Fault: "island"}, {Fault: "rehang"}})
 	require.Equal(t, []nemesis.Event{{Fault: "isolated-removal"}, {Fault: "rehang"}}, events)
 }
 

@@ -82,7 +82,7 @@ func TestUsersTextStaysTextInTheAnswers(t *testing.T) {
 	const hostile = "<script>x</script> ](javascript:x) [a](b) **b** \x1b[2J\n# h `</details>`"
 	f := &answers.Failure{Status: hostile, Command: "coup replay '<i>``'", Page: "javascript:x/report.html",
 		Porcupine: answers.Visualization{Key: hostile, Path: "linearizability/a%2F) <i>.html"},
-		Failure:   checker.Failure{Title: hostile, Hint: hostile, Suspects: []checker.Suspect{{Text: hostile}}}}
+		Title:     hostile, Hint: hostile, Suspects: []checker.Suspect{{Text: hostile}}}
 	dir := t.TempDir()
 	a := answers.Test{Report: checker.Report{Verdict: record.Violation}, Failure: f}.Answers()
 	require.NoError(t, Series{Verdict: record.Violation, Answers: a}.Write(dir))

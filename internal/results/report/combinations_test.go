@@ -23,7 +23,7 @@ func scopeOfScript(starts map[string]time.Duration) *record.Scope {
 			Install: nemesis.Event{Fault: fault, Start: start, Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled}},
 			Heal:    nemesis.Event{End: start + time.Second, Outcome: nemesis.Outcome{Result: nemesis.ResultHealed}}})
 	}
-	r := rundir.Record{Faults: []nemesis.Event{{}, {Outcome: nemesis.Outcome{Combination: c}}}}
+	r := rundir.Record{Faults: []nemesis.Event{{}, {Combination: c}}}
 	result := judge.Verdict(context.Background(), r, judge.Options{Quick: true})
 	return &result.Evidence.Scope
 }
@@ -40,10 +40,10 @@ func TestOnlyActionsThatOverlapAreASituation(t *testing.T) {
 // Catches a cluster that gets no time to reconnect, or for a slow start, after a combination.
 func TestTheRecoveryFromACombinationAllowsForItsEffects(t *testing.T) {
 	faults, err := judge.JoinFaults([]nemesis.Event{
-		{ID: 1, Fault: player.CombinationFault, Phase: nemesis.Install, Outcome: nemesis.Outcome{Targets: []string{"n1"}}},
-		{ID: 1, Fault: player.CombinationFault, Phase: nemesis.Heal, Outcome: nemesis.Outcome{Result: nemesis.ResultHealed,
+		{ID: 1, Fault: player.CombinationFault, Phase: nemesis.Install, Targets: []string{"n1"}},
+		{ID: 1, Fault: player.CombinationFault, Phase: nemesis.Heal, Result: nemesis.ResultHealed,
 			Crashes: 1, Links: []cluster.Link{{From: "n1", To: "n2"}}, Combination: &nemesis.Combination{
-				Summary: &nemesis.ActionSummary{Killed: map[string]cluster.ProcessState{"n2": {State: "dead"}}}}}}})
+				Summary: &nemesis.ActionSummary{Killed: map[string]cluster.ProcessState{"n2": {State: "dead"}}}}}})
 	require.NoError(t, err)
 	require.Equal(t, []record.Link{{From: "n1", To: "n2"}}, faults[0].Cut)
 	require.Equal(t, []string{"n2"}, faults[0].Restarted, "the kill may hit a peer of the target")

@@ -33,8 +33,8 @@ func TestReportsShowAFailureWithItsSuspect(t *testing.T) {
 	require.NoError(t, os.MkdirAll(filepath.Dir(log), 0o755))
 	require.NoError(t, os.WriteFile(log, []byte("warning: no TLS\n"), 0o644))
 	require.NoError(t, run.Fault(nemesis.Event{ID: 4, Fault: "kill-all", Phase: nemesis.Install, Start: 5 * time.Second,
-		End: 6 * time.Second, Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{"n1"},
-			Processes: map[string]cluster.ProcessState{"n1": {State: "dead"}}}}))
+		End: 6 * time.Second, Result: nemesis.ResultInstalled, Targets: []string{"n1"},
+		Processes: map[string]cluster.ProcessState{"n1": {State: "dead"}}}))
 	require.NoError(t, os.WriteFile(log, []byte("warning: no TLS\nwarning: no TLS\nwarning: no ID\n"), 0o644))
 	require.NoError(t, run.Close())
 

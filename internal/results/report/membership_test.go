@@ -20,9 +20,9 @@ import (
 // second must be a violation, and both reports must show the requests as text.
 func TestMembershipRequestsAreCheckedAndShown(t *testing.T) {
 	event := func(phase nemesis.Phase, result nemesis.Result, requests ...membership.Request) nemesis.Event {
-		return nemesis.Event{ID: 1, Fault: reconfig.ConcurrentReconfig, Phase: phase, Outcome: nemesis.Outcome{Result: result,
+		return nemesis.Event{ID: 1, Fault: reconfig.ConcurrentReconfig, Phase: phase, Result: result,
 			Membership: &membership.History{Version: membership.Version, Initial: membership.Config{Voters: []string{"n1"}},
-				Requests: requests}}}
+				Requests: requests}}
 	}
 	for result, want := range map[membership.Result]record.Verdict{
 		membership.OK: record.Violation, membership.Unknown: record.Pass,

@@ -145,8 +145,8 @@ func TestTheRecordedKindOfAFaultCounts(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, report.Verdict, "%s: %v", change[1], report.Reasons)
 	}
-	back := nemesis.Event{Outcome: nemesis.Outcome{Clocks: map[string]cluster.ClockFaults{"n1": {Jump: -3 * time.Second,
-		Strobe: time.Second}}}}
+	back := nemesis.Event{Clocks: map[string]cluster.ClockFaults{"n1": {Jump: -3 * time.Second,
+		Strobe: time.Second}}}
 	require.Empty(t, judge.Installed(back).Lost, "a node that kept its power")
 	back.Processes = map[string]cluster.ProcessState{"n1": {State: "dead", Lost: &cluster.LostData{Names: 1}},
 		"n2": {State: "dead", Lost: &cluster.LostData{Names: 2, Pages: 1}}}

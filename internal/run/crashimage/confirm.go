@@ -96,8 +96,8 @@ func (e *explorer) passIfDismissed(t *trial, s imagetrial.Suspect) {
 
 func (e *explorer) newSuspect(t *trial, outcome imagetrial.Outcome, passes int) imagetrial.Suspect {
 	s := imagetrial.Suspect{Text: format.Readable(e.describeCrash(t.state) + ": " + e.summary(t)),
-		Conditions: imagetrial.Conditions{Outcome: outcome, Passes: passes, WithoutPeers: !t.complete,
-			Impatient: t.problem.impatient, OldClients: e.mayLackSetup(t)}}
+		Outcome: outcome, Passes: passes, WithoutPeers: !t.complete,
+		Impatient: t.problem.impatient, OldClients: e.mayLackSetup(t)}
 	if failed, is := errors.AsType[*controlError](e.err); is && outcome == imagetrial.Untried {
 		s.Outcome, s.Outside = failed.Outcome, failed.Outside
 	} else if outcome == imagetrial.Recovered && t.worker != e.shared {

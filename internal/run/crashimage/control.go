@@ -178,8 +178,8 @@ func (e *explorer) controlWhole(ctx context.Context, latest time.Time, lacking s
 		err = e.traceUses(ctx, t)
 	}
 	return false, errors.Join(err, &controlError{imagetrial.Suspect{Outside: state(),
-		Conditions: imagetrial.Conditions{Outcome: imagetrial.ControlFailed},
-		Text:       format.Readable("The image of a harmless crash: " + e.summary(t))}, e.signature(t)})
+		Outcome: imagetrial.ControlFailed,
+		Text:    format.Readable("The image of a harmless crash: " + e.summary(t))}, e.signature(t)})
 }
 
 // controlOutside runs a control whose only purpose is to show state outside the data directories. If it fails without

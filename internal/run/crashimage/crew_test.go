@@ -38,7 +38,7 @@ func TestATrialThatOthersMayHaveSlowedIsNeitherCheckedNorFailed(t *testing.T) {
 	finish := func(change func(*trial)) record.CrashImages {
 		e := &explorer{symptoms: map[string]*symptom{}, shared: new(worker)}
 		e.Coverage, e.Progress = new(crashpoint.Coverage), func(record.CrashImages, string) {}
-		s := &state{point: point{source: &source{trace: new(disktrace.Trace)}, name: "fsync log"}, class: new(class)}
+		s := &state{source: &source{trace: new(disktrace.Trace)}, name: "fsync log", class: new(class)}
 		done := &trial{state: s, whole: true, complete: true, finished: true, worker: new(worker)}
 		if change(done); done.problem != nil { // another image has confirmed the symptom
 			e.symptoms[e.signature(done)] = &symptom{confirmed: []*class{{}}, reported: true}

@@ -136,8 +136,8 @@ func TestFaultsThatExcuseAFailureHaveNoImages(t *testing.T) {
 		if e.Result, e.Targets = nemesis.ResultInstalled, []string{"n1"}; name == "kill-node" {
 			e.Processes = map[string]cluster.ProcessState{"n1": {State: "dead", Lost: new(cluster.LostData)}}
 		}
-		healed := nemesis.Event{ID: i, Fault: name, Phase: nemesis.Heal, End: e.Start + 5}
-		healed.Result = nemesis.ResultHealed
+		healed := nemesis.Event{ID: i, Fault: name, Phase: nemesis.Heal, End: e.Start + 5,
+			Result: nemesis.ResultHealed}
 		events = append(events, e, healed)
 	}
 	require.Equal(t, []record.Span{{From: 10, To: 35}, {From: 40, To: 45}}, Excluded(events))

@@ -352,7 +352,7 @@ func (e *explorer) finish(t *trial) {
 
 func (e *explorer) countPassed(t *trial) {
 	if t.internalError != "" {
-		e.addSuspect(imagetrial.Suspect{Conditions: imagetrial.Conditions{Outcome: imagetrial.InternalError},
+		e.addSuspect(imagetrial.Suspect{Outcome: imagetrial.InternalError,
 			Text: format.Readable(e.describeCrash(t.state) + ": " + t.internalError)})
 	}
 	if t.complete {

@@ -11,7 +11,7 @@ import (
 )
 
 func TestWhichTrialsGetAWatch(t *testing.T) {
-	e, c := &explorer{Setup: Setup{Watch: time.Hour, CPUs: 1}, begun: time.Now().Add(-5 * time.Hour)}, new(class)
+	e, c := &explorer{Watch: time.Hour, CPUs: 1, begun: time.Now().Add(-5 * time.Hour)}, new(class)
 	watched := func(l *lane, mode crashpoint.Mode) bool {
 		next := &trial{state: &state{class: c, crash: disktrace.Crash{Mode: mode}}, complete: l.whole}
 		e.assignWatch(l, next)

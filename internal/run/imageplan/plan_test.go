@@ -66,8 +66,8 @@ func TestAShortClusterSpendsTheTimeThatItsSearchOwes(t *testing.T) {
 func TestTheSecondClusterInheritsOnlyStateThatStillExists(t *testing.T) {
 	state := t.TempDir()
 	h := Handover{images: crashimage.Result{Suspects: []imagetrial.Suspect{
-		{Conditions: imagetrial.Conditions{Outcome: imagetrial.ControlFailed}, Outside: []string{state, state + "/gone"}},
-		{Conditions: imagetrial.Conditions{Outcome: imagetrial.Recovered}, Outside: []string{t.TempDir()}}}}}
+		{Outcome: imagetrial.ControlFailed, Outside: []string{state, state + "/gone"}},
+		{Outcome: imagetrial.Recovered, Outside: []string{t.TempDir()}}}}}
 	require.Equal(t, []string{state}, h.Inherited())
 }
 

@@ -24,7 +24,7 @@ func (f *gradualFault) Act(context.Context) { f.steps++ }
 func TestAFaultLastsUntilItHasReachedAllTargets(t *testing.T) {
 	w, o, recorded := newFakeWorld(), testOptions(), &memoryRecorder{}
 	o.Duration, o.Overtime, o.Rate = 15*time.Second, time.Minute, 20
-	f := &gradualFault{fakeFault: fakeFault{world: w}}
+	f := &gradualFault{world: w}
 	fault := stopsEverything("stop", func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		_, outcome := f.begin(ctx, s)
 		return f, outcome

@@ -135,7 +135,7 @@ type subject struct {
 // newLoop creates a loop. observer may be nil.
 func newLoop(world World, o Options, s subject, faults []nemesis.Fault, r recorder, observer Observer) *loop {
 	l := &loop{world: world, options: o, nodes: s.nodes, capabilities: s.capabilities, recorder: r, observer: observer,
-		monitor: newMonitor(), poller: poller{every: pollInterval}, hooks: hooks{announce: func(record.Reason) {}},
+		monitor: newMonitor(), poller: poller{every: pollInterval}, announce: func(record.Reason) {},
 		traits: *cmp.Or(s.traits, &cluster.Traits{Leader: true}), stop: context.Background(), kill: context.Background(),
 		exits: exitTracker{rules: exits.Rules{Leadership: o.MaxReign}, feed: &exitFeed{}, responses: responses{}}}
 	l.workload, _ = workload.Find(o.Workload) // Validate has rejected unknown names

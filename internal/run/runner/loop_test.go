@@ -519,7 +519,7 @@ func TestASkippedFaultIsTriedAgain(t *testing.T) {
 // that it had finished.
 func TestAPeriodicFaultActsWhileItIsActive(t *testing.T) {
 	w := newFakeWorld()
-	fault := &periodicFault{fakeFault: fakeFault{name: "restless", world: w}}
+	fault := &periodicFault{name: "restless", world: w}
 	recorded := &memoryRecorder{}
 	l := newLoop(w, testOptions(), subject{nodes: w.nodes}, []nemesis.Fault{fault.fault()}, recorded, nil)
 	l.run()
@@ -531,7 +531,7 @@ func TestAPeriodicFaultActsWhileItIsActive(t *testing.T) {
 	require.Less(t, fault.acts[1], heal.Start)
 
 	w = newFakeWorld()
-	fault = &periodicFault{fakeFault: fakeFault{name: "restless", world: w}, panics: true}
+	fault = &periodicFault{name: "restless", world: w, panics: true}
 	l = newLoop(w, testOptions(), subject{nodes: w.nodes}, []nemesis.Fault{fault.fault()}, &memoryRecorder{}, nil)
 	l.run()
 	require.Len(t, l.problems, 1)

@@ -35,7 +35,7 @@ func (c triedCluster) Software() cluster.Software { return c.system }
 // afterTrial returns a run of some faults that has reported the result of a trial.
 func afterTrial(result reconfig.RemovalResult, o Options, faults ...string) *running {
 	system := triedSystem{&systems.Server{Leads: true, Membership: &systems.Membership{}}, result}
-	r := &running{Setup: Setup{Options: o}, cluster: triedCluster{fakecluster.New(3), system}}
+	r := &running{Options: o, cluster: triedCluster{fakecluster.New(3), system}}
 	for _, name := range faults {
 		f, _ := catalogue.Find(name)
 		r.Faults = append(r.Faults, f)

@@ -186,7 +186,7 @@ func TestAnExitAfterTheLatestRoundCounts(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, run.Close()) })
 	nobody, err := raftnode.System{}.Connect(systems.Settings{}, func() []cluster.Node { return nil })
 	require.NoError(t, err)
-	r := &running{Setup: Setup{Options: testOptions(), Observer: Silent{}, System: raftnode.System{}}, Run: run,
+	r := &running{Options: testOptions(), Observer: Silent{}, System: raftnode.System{}, Run: run,
 		cluster: liveCluster{}, exits: &exitFeed{cluster: liveCluster{}}, logs: newLogWatch(nil, run.Dir(), exitPatterns)}
 	ended, end := context.WithCancel(t.Context())
 	end()

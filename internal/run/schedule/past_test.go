@@ -58,7 +58,7 @@ func TestAFollowUpWaitsForTheProbeIfANodeIsSilent(t *testing.T) {
 			a := newAdaptive(spec, Run{Nodes: []string{"n1", "n2", "n3"}, OpTimeout: time.Second,
 				Healthy: func(time.Duration, Recovery) bool { return healthy }})
 			a.servers = map[string]bool{"n1": true, "n2": true}
-			a.previous = nemesis.Event{ID: 1, Outcome: nemesis.Outcome{Targets: []string{"n2"}}}
+			a.previous = nemesis.Event{ID: 1, Targets: []string{"n2"}}
 			a.progress.caughtUp = true
 			a.moves, a.inEpisode = []move{{Fault: "kill-all", After: c.cue}}, true
 			write(a, "n1", history.OK)
@@ -85,7 +85,7 @@ func TestAnIncompleteInjectionDoesNotTestItsEssential(t *testing.T) {
 		for _, want := range c.tested {
 			a.duties.attempt(a.duty)
 			a.Healed(a.lane, nemesis.Event{ID: 1, Fault: kill.Name, Phase: nemesis.Install,
-				Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled}},
+				Result: nemesis.ResultInstalled},
 				nemesis.Event{Phase: nemesis.Heal, Outcome: c.heal})
 			require.Equal(t, want, len(a.duties) == 0, name)
 		}

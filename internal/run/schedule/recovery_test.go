@@ -31,7 +31,7 @@ func TestAReplayWaitsForTheProbeAfterARound(t *testing.T) {
 	for follows := range 2 {
 		run := Run{Notify: func(workload.NoticeKind) {}, Healthy: func(time.Duration, Recovery) bool { return false }}
 		r := newReproduction(Spec{Recorded: []nemesis.Planned{{ID: 2, Follows: follows, Fault: "kill-all"}}}, run)
-		r.previous = nemesis.Event{ID: 1, Outcome: nemesis.Outcome{Combination: new(nemesis.Combination)}}
+		r.previous = nemesis.Event{ID: 1, Combination: new(nemesis.Combination)}
 		r.lastOK = time.Hour
 		r.progress.observed = true
 		require.Greater(t, r.nextEntry(time.Hour), time.Hour)
@@ -46,8 +46,8 @@ func TestMaintenanceThatFailedLastInARoundIsRepeated(t *testing.T) {
 		a := newAdaptive(Spec{Faults: []nemesis.Fault{alone}}, Run{})
 		action := nemesis.ScriptAction{Operation: "compact"}
 		action.Install.Maintenance = []nemesis.MaintenanceCall{{Outcome: history.Fail}, {Outcome: last}}
-		a.Healed(a.lane, nemesis.Event{}, nemesis.Event{Outcome: nemesis.Outcome{
-			Combination: &nemesis.Combination{Actions: []nemesis.ScriptAction{action}}}})
+		a.Healed(a.lane, nemesis.Event{}, nemesis.Event{
+			Combination: &nemesis.Combination{Actions: []nemesis.ScriptAction{action}}})
 		require.Len(t, a.moves, repeats)
 	}
 }

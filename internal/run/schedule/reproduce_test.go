@@ -36,7 +36,7 @@ func playReproduction(t *testing.T, recorded, repeated []nemesis.Planned, durati
 		if l.Active == nil {
 			if step, _ := s.Next(l, now); step != nil {
 				e := nemesis.Event{ID: step.Planned.ID, Fault: step.Planned.Fault, Start: now, End: now,
-					Outcome: nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: nodes}}
+					Result: nemesis.ResultInstalled, Targets: nodes}
 				played, l.Active = append(played, step.Planned), &Active{Install: e}
 				s.Injected(l, e, 0)
 			}

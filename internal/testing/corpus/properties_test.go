@@ -52,8 +52,8 @@ var adverseFacts = map[string]func(r *rundir.Record, op *history.Op){
 		addFault(r, op, nemesis.Outcome{Result: nemesis.ResultSkipped, Refused: true, Reason: "it is locked"})
 	},
 	"failed image": func(r *rundir.Record, op *history.Op) {
-		image := rundir.ImageFailure{Failure: checker.Failure{Verdict: record.Violation, Signature: "lost write",
-			At: op.Return, Proof: []string{"A write was lost."}}}
+		image := rundir.ImageFailure{Verdict: record.Violation, Signature: "lost write",
+			At: op.Return, Proof: []string{"A write was lost."}}
 		r.Info.ImageFailures, r.Info.Findings = append(r.Info.ImageFailures, image), append(r.Info.Findings, image.Reason())
 	},
 	"missing data":  func(r *rundir.Record, _ *history.Op) { r.Damage = []string{"A file has lost lines."} },

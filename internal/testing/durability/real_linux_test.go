@@ -174,7 +174,7 @@ func testReal(t *testing.T, rules Rules, mountOptions string, mkfsOptions ...str
 	if err != nil {
 		t.Skipf("needs a loop device: %v: %s", err, out)
 	}
-	e := &loop{Dir: Dir{Path: filepath.Join(mountPoint, "data")}, kind: rules.String(), options: mountOptions,
+	e := &loop{Path: filepath.Join(mountPoint, "data"), kind: rules.String(), options: mountOptions,
 		device: strings.TrimSpace(string(out)), mountPoint: mountPoint}
 	defer func() { require.NoError(t, exec.Command("losetup", "--detach", e.device).Run()) }()
 	defer useStablePages(t, e.device)()

@@ -133,7 +133,7 @@ func snapshotLoops(logs []line) (found []record.Span) {
 		switch {
 		case strings.Contains(l.text, "raft: Installed remote snapshot"):
 			if current == nil {
-				current = &loop{Span: record.Span{From: l.at}}
+				current = &loop{From: l.at}
 				loops[l.node] = current
 			}
 			current.installed = true

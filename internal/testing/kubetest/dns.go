@@ -43,7 +43,7 @@ func serveDNS(address, api string) error {
 func respond(query dnsmessage.Message, api string) dnsmessage.Message {
 	question := query.Questions[0]
 	m := dnsmessage.Message{Questions: query.Questions,
-		Header: dnsmessage.Header{ID: query.ID, Response: true, Authoritative: true, RecursionAvailable: true}}
+		ID: query.ID, Response: true, Authoritative: true, RecursionAvailable: true}
 	addresses, err := resolve(api, strings.ToLower(question.Name.String()))
 	if err != nil {
 		m.RCode = dnsmessage.RCodeServerFailure

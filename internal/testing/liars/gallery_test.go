@@ -54,7 +54,7 @@ func (c cell) String() string {
 
 func cells(of ...[]guarantee) (all []cell) {
 	for _, p := range slices.Concat(of...) {
-		for _, w := range strings.Fields(p.workloads) {
+		for w := range strings.FieldsSeq(p.workloads) {
 			all = append(all, cell{p, w})
 		}
 	}

@@ -56,8 +56,8 @@ func TestIdentify(t *testing.T) {
 		{"mvcc", "watch out of order", "kill-node", "", false, ""},
 	} {
 		s := sighting{search: tc.search, tainted: tc.tainted, nodeLog: func() []byte { return []byte(tc.log) },
-			Failure: checker.Failure{Signature: tc.signature, Cause: "power loss",
-				Suspects: []checker.Suspect{{Fault: tc.fault}}}}
+			Signature: tc.signature, Cause: "power loss",
+			Suspects: []checker.Suspect{{Fault: tc.fault}}}
 		id, _ := c.identify(s)
 		require.Equal(t, tc.want, id, "%+v", tc)
 		if tc.want != "" {
@@ -72,9 +72,9 @@ func TestALossCountsAsALateSyncOnlyIfItIsOfTheLastWrites(t *testing.T) {
 	c, err := readCard("etcd.toml")
 	require.NoError(t, err)
 	for since, want := range map[time.Duration]string{time.Minute + 20*time.Millisecond: "14370", 59 * time.Second: ""} {
-		id, _ := c.identify(sighting{search: "single", since: since, Failure: checker.Failure{Signature: "lost write",
+		id, _ := c.identify(sighting{search: "single", since: since, Signature: "lost write",
 			Cause: "power loss", Suspects: []checker.Suspect{{Fault: "kill-node", At: time.Minute},
-				{Fault: "compact+load", Latent: true}}}})
+				{Fault: "compact+load", Latent: true}}})
 		require.Equal(t, want, id)
 	}
 }
@@ -84,7 +84,7 @@ func TestOnlyEarlierDamageTaintsAFailure(t *testing.T) {
 	for i, kind := range []record.AnomalyKind{record.AnomalyProgressEarly, record.AnomalyLostWrite,
 		record.AnomalyRevisions} {
 		failures = append(failures,
-			sighting{Failure: checker.Failure{Kind: kind, Verdict: record.Violation, At: time.Duration(i)}})
+			sighting{Kind: kind, Verdict: record.Violation, At: time.Duration(i)})
 		require.Equal(t, i == 2, relate(failures)[i].tainted)
 	}
 	require.False(t, relate(failures)[1].tainted)
@@ -104,9 +104,9 @@ func TestSymptomsThatBeginTogetherCountForOneBug(t *testing.T) {
 	require.NoError(t, err)
 	const revisions = "revisions contradict each other"
 	symptom := func(signature string, fault int, since time.Duration) sighting {
-		return sighting{search: "single", since: since, Failure: checker.Failure{Signature: signature, At: time.Hour,
+		return sighting{search: "single", since: since, Signature: signature, At: time.Hour,
 			Verdict: record.Violation, Cause: "power loss",
-			Suspects: []checker.Suspect{{ID: fault, Fault: "kill-all", At: time.Minute}}}}
+			Suspects: []checker.Suspect{{ID: fault, Fault: "kill-all", At: time.Minute}}}
 	}
 	lossAfter := func(first sighting) string {
 		id, _ := c.identify(relate([]sighting{first, symptom("lost write", 2, time.Minute)})[1])
@@ -121,8 +121,8 @@ func TestSymptomsThatBeginTogetherCountForOneBug(t *testing.T) {
 func TestAnUnrelatedFailureOfAControlDecidesNothing(t *testing.T) {
 	c, err := readCard("etcd.toml")
 	require.NoError(t, err)
-	s := sighting{Failure: checker.Failure{Signature: "lost write"},
-		together: []sighting{{Failure: checker.Failure{Signature: "stale value"}}}}
+	s := sighting{Signature: "lost write",
+		together: []sighting{{Signature: "stale value"}}}
 	for signature, want := range map[string]int{"lost write": 0, "stale value": 0, "outage": 1} {
 		result, unrelated := s.compare(checker.Report{DistinctFailures: []checker.Failure{{Signature: signature}}})
 		require.Len(t, unrelated, want)

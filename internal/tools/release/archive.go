@@ -81,10 +81,10 @@ func image(version, architecture string, files []file, made time.Time) ([]byte, 
 	}
 	created := made.UTC()
 	config, err := json.Marshal(oci.Image{
-		Created:  &created,
-		Platform: oci.Platform{OS: "linux", Architecture: architecture},
-		Config:   oci.ImageConfig{Entrypoint: []string{"/coup"}, WorkingDir: "/work", Env: []string{"PATH=/"}},
-		RootFS:   oci.RootFS{Type: "layers", DiffIDs: []digest.Digest{digest.FromBytes(layer)}},
+		Created: &created,
+		OS:      "linux", Architecture: architecture,
+		Config: oci.ImageConfig{Entrypoint: []string{"/coup"}, WorkingDir: "/work", Env: []string{"PATH=/"}},
+		RootFS: oci.RootFS{Type: "layers", DiffIDs: []digest.Digest{digest.FromBytes(layer)}},
 	})
 	if err != nil {
 		return nil, err

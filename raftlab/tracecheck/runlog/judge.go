@@ -76,8 +76,8 @@ func (f *follower) Judge(dir string, clock time.Time, events []nemesis.Event, me
 		w := f.logs[path]
 		if w == nil {
 			member := slices.Contains(members, node) && len(members) > 1 && !clock.IsZero()
-			w = &nodeLog{cursor: cursor{path: filepath.Join(dir, path), clock: clock},
-				witness: witness{node: node, member: member}}
+			w = &nodeLog{path: filepath.Join(dir, path), clock: clock,
+				node: node, member: member}
 			f.logs[path] = w
 		}
 		w.said = nil

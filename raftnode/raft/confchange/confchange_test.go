@@ -2,6 +2,7 @@ package confchange
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -214,9 +215,7 @@ const (
 // after returns the model's state after a request, or false if the request is rejected.
 func after(before map[NodeID]part, request []Change) (map[NodeID]part, bool) {
 	next, named := map[NodeID]part{}, map[NodeID]bool{}
-	for id, p := range before {
-		next[id] = p
-	}
+	maps.Copy(next, before)
 	for _, c := range request {
 		old, member := next[c.Node]
 		is := func(parts ...part) bool { return member && slices.Contains(parts, old) }

@@ -2,6 +2,7 @@ package invariant
 
 import (
 	"fmt"
+	"slices"
 
 	"coup/raftnode/raft/confchange"
 	"coup/raftnode/raft/quorum"
@@ -339,8 +340,8 @@ func (c *Checker) newLeader(s *member, now view) error {
 	case before.life != r.life:
 		return s.broke("I1", "%s leads term %d, which it led before it was restarted.", s.id, now.term)
 	}
-	for i := len(c.decided) - 1; i >= 0; i-- {
-		d := c.decided[i]
+	for _, d := range slices.Backward(c.decided) {
+
 		if d.term >= now.term {
 			continue
 		}

@@ -46,9 +46,9 @@ func (s *member) rollBack(base, kept uint64) {
 
 // asOf returns the active configuration at a committed index, and false if it is unknown.
 func (c *Checker) asOf(index uint64) (Configuration, bool) {
-	for i := len(c.settled) - 1; i >= 0; i-- {
-		if c.settled[i].index <= index {
-			return c.settled[i].Configuration, true
+	for _, v := range slices.Backward(c.settled) {
+		if v.index <= index {
+			return v.Configuration, true
 		}
 	}
 	return Configuration{}, false

@@ -215,7 +215,7 @@ var laws = []struct {
 			n.term, n.vote = 3, "n2"
 			w.step("n1")
 			w.Stop("n1")
-			w.note(w.Start("n1", &fakeNode{contents: contents{term: 3}, first: voters("n1", "n2", "n3")}, w.disks["n1"]))
+			w.note(w.Start("n1", &fakeNode{term: 3, first: voters("n1", "n2", "n3")}, w.disks["n1"]))
 		},
 		func(w *cluster) {
 			n := w.nodes["n1"]
@@ -619,7 +619,7 @@ var laws = []struct {
 			w.lead("n1", 1)
 			w.copy("n1", "n2", 1, 0)
 			w.Stop("n2")
-			w.note(w.Start("n2", &fakeNode{contents: contents{term: 1}, first: voters("n1", "n2", "n3")}, w.disks["n2"]))
+			w.note(w.Start("n2", &fakeNode{term: 1, first: voters("n1", "n2", "n3")}, w.disks["n2"]))
 		},
 		func(w *cluster) { w.lead("n1", 1); w.copy("n1", "n2", 1, 0); w.Stop("n2"); w.start("n2") }},
 

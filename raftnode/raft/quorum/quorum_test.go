@@ -139,9 +139,7 @@ func TestTallyAgainstAllOutcomes(t *testing.T) {
 		wins, losses := 0, 0
 		for set := range 1 << len(missing) {
 			outcome := map[NodeID]bool{}
-			for id, v := range votes {
-				outcome[id] = v
-			}
+			maps.Copy(outcome, votes)
 			for i, id := range missing {
 				outcome[id] = set&(1<<i) != 0
 			}

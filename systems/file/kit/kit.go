@@ -249,13 +249,11 @@ func serve(in io.Reader, out io.Writer, do Do, hello line) error {
 			}
 			continue
 		}
-		running.Add(1)
-		go func() {
-			defer running.Done()
+		running.Go(func() {
 			if err := respond(); err != nil {
 				panic(err) // the loop may be waiting for a request, and coup must learn of the error
 			}
-		}()
+		})
 	}
 }
 

@@ -49,7 +49,7 @@ func TestOutcomes(t *testing.T) {
 		want     line
 		asked    int64
 	}{
-		{server.URL, "done", 60, line{Result: "ok", Answer: Answer{Value: 7.0}}, 1},
+		{server.URL, "done", 60, line{Result: "ok", Value: 7.0}, 1},
 		{server.URL, "drops", 60, line{Result: "info"}, 1},
 		{server.URL, "moved", 60, line{Result: "fail"}, 1},
 		{server.URL, "differs", 60, line{Result: "fail", Mismatch: true}, 1},

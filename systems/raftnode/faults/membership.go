@@ -74,8 +74,7 @@ var demote = nemesis.Fault{
 // unlessRefused returns the outcome of an injection that ended with err. A refused command had no effect, so in that
 // case it undoes the preparations and reports the fault as skipped.
 func unlessRefused(ctx context.Context, in nemesis.Installed, outcome nemesis.Outcome, err error) nemesis.Outcome {
-	var refused *refusedError
-	if !errors.As(err, &refused) {
+	if _, ok := errors.AsType[*refusedError](err); !ok {
 		return outcome.Unless(err)
 	}
 	outcome.Result, outcome.Reason = nemesis.ResultSkipped, err.Error()
@@ -115,7 +114,7 @@ type memberFault struct {
 func newMemberFault(c cluster.Cluster, leader string) *memberFault {
 	m := raftnodesOf(c)
 	return &memberFault{
-		adminSession: adminSession{raftnodes: m, leader: leader}, PeriodicFault: nemesis.PeriodicFault{By: m.Executor},
+		raftnodes: m, leader: leader, By: m.Executor,
 		before: nemesis.IDs(c), nodes: c.(cluster.Grower),
 	}
 }

@@ -78,7 +78,7 @@ func (m messages) faults(rng nemesis.Rand) cluster.MessageFaults {
 // install claims nothing, so every other fault may act on the same nodes and links.
 func (m messages) install(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 	a := &messageFault{
-		Executor: nemesis.Executor{Cluster: s.Cluster}, breaker: s.Cluster.(cluster.Breaker),
+		Cluster: s.Cluster, breaker: s.Cluster.(cluster.Breaker),
 		faults: m.faults(s.Rand),
 	}
 	outcome := nemesis.Outcome{Result: nemesis.ResultInstalled}

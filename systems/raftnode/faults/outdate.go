@@ -36,7 +36,7 @@ var supersededSnapshot = nemesis.Fault{
 		late := cluster.MessageFaults{Late: 1, Longest: nemesis.DrawTime(s.Rand, 50*time.Millisecond, 300*time.Millisecond),
 			Seed: uint64(s.Rand.IntN(1 << 30))}
 		// Delay the follower's requests for snapshot chunks.
-		slow := &messageFault{Executor: nemesis.Executor{Cluster: c}, breaker: c.(cluster.Breaker), faults: late, only: away}
+		slow := &messageFault{Cluster: c, breaker: c.(cluster.Breaker), faults: late, only: away}
 		// The checkers decide whether the follower catches up afterward.
 		f := nemesis.Compose(c, cut, slow)
 		if outcome.Result != nemesis.ResultInstalled {

@@ -119,7 +119,7 @@ func list(t *testing.T, field string) map[string][]string {
 	all := map[string][]string{}
 	for line := range strings.Lines(string(out)) {
 		var paths []string
-		for _, path := range strings.Fields(line) {
+		for path := range strings.FieldsSeq(line) {
 			if within(path, version.Module) {
 				paths = append(paths, strings.TrimPrefix(path[len(version.Module):], "/"))
 			}

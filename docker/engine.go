@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net"
+	"net/url"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -14,7 +16,6 @@ import (
 	contexts "github.com/docker/cli/cli/context"
 	endpoint "github.com/docker/cli/cli/context/docker"
 	"github.com/docker/cli/cli/context/store"
-	"github.com/docker/cli/opts"
 	"github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
@@ -87,13 +88,35 @@ func currentContext() string {
 	return config.CurrentContext
 }
 
+// daemonAddress completes the value of DOCKER_HOST as the docker command does. That command's own parser would link
+// all its option types into every test that imports couptest.
+func daemonAddress(host string, secure bool) (string, error) {
+	host = strings.TrimSpace(host)
+	switch {
+	case host == "" && secure:
+		return "tcp://localhost:2376", nil
+	case host == "" || host == "unix://":
+		return client.DefaultDockerHost, nil
+	case !strings.Contains(host, "://"):
+		host = "tcp://" + host
+	case !strings.HasPrefix(host, "tcp://"):
+		return host, nil
+	}
+	address, err := url.Parse(host)
+	if err != nil {
+		return "", err
+	}
+	address.Host = net.JoinHostPort(cmp.Or(address.Hostname(), "localhost"), cmp.Or(address.Port(), "2375"))
+	return address.String(), nil
+}
+
 // fromVariables configures a client from the environment, as the docker command does without a context. Certificates
 // are used only if DOCKER_TLS_VERIFY or DOCKER_TLS is set. They are read from DOCKER_CERT_PATH, or by default from the
 // configuration directory.
 func fromVariables(host string) ([]client.Opt, error) {
 	verified := os.Getenv(client.EnvTLSVerify) != ""
 	secure := verified || os.Getenv("DOCKER_TLS") != ""
-	address, err := opts.ParseHost(secure, host)
+	address, err := daemonAddress(host, secure)
 	if err != nil {
 		return nil, fmt.Errorf("DOCKER_HOST: %w", err)
 	}

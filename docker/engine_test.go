@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/docker/cli/opts"
 	"github.com/moby/moby/client"
 	"github.com/stretchr/testify/require"
 )
@@ -66,4 +67,18 @@ func TestTheCurrentContextSelectsTheDaemon(t *testing.T) {
 	c, err := client.New(options...) // which does not connect
 	require.NoError(t, err)
 	require.Equal(t, "tcp://127.0.0.1:1", c.DaemonHost())
+}
+
+func TestTheAddressOfTheDaemonIsThatOfTheDockerCommand(t *testing.T) {
+	for _, host := range []string{"", " ", "unix://", "unix:///run/user/1000/docker.sock", "docker", "docker:2376", ":2376",
+		"tcp://", "tcp://docker", "tcp://[::1]:2376", "tcp://docker:80/path", " tcp://docker:2375 ", "tcp://docker:port"} {
+		for _, secure := range []bool{false, true} {
+			want, wantErr := opts.ParseHost(secure, host)
+			got, err := daemonAddress(host, secure)
+			require.Equal(t, wantErr == nil, err == nil, "%q: %v", host, err)
+			if err == nil {
+				require.Equal(t, want, got, "%q", host)
+			}
+		}
+	}
 }

@@ -138,6 +138,7 @@ func TestNodeExitsInNamespaces(t *testing.T) {
 		`(sleep 0.1; kill -ABRT $(sh -c 'echo $PPID')) & exit 0`: "signal: aborted",
 		`sh -c 'kill -SEGV $$'; exit $?`:                         "exit status 139",
 		`(sh -c 'exit 9' &); sleep 0.1; exit 4`:                  "exit status 4",
+
 		`(sleep 0.01 &); sleep 0.1; while grep -qs '^State:.Z' /proc/[0-9]*/status; do sleep 0.05; done; exit 6`: "exit status 6",
 		`[ $(cat /proc/1/comm) = exe ] && [ ! -e /proc/$(($$ + 1000)) ] && exit 7`:                               "exit status 7",
 	} {

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/experimental"
 	"google.golang.org/grpc/mem"
 
+	"coup/internal/flaghelp"
 	"coup/raftnode/client"
 	"coup/raftnode/raft"
 )
@@ -142,5 +143,6 @@ Exit codes:
 	root.AddCommand(newOrders()...)
 	root.AddCommand(newKeyCommands()...)
 	root.AddCommand(newSessionCommands()...)
+	flaghelp.Use(root, 0)
 	return root
 }

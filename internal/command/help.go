@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"coup/internal/flaghelp"
 )
 
 // A flagGroup is a heading in the help, with the names of its flags in the order in which they are shown.
@@ -75,7 +77,7 @@ func groupFlags(cmd *cobra.Command) {
 		}
 		for _, g := range groups {
 			if set := g.flags(cmd); set.HasFlags() {
-				fmt.Fprintf(&text, "\n%s:\n%s", g.title, set.FlagUsagesWrapped(helpWidth))
+				fmt.Fprintf(&text, "\n%s:\n%s", g.title, flaghelp.Text(helpWidth, set))
 			}
 		}
 		_, err := fmt.Fprintf(cmd.OutOrStderr(), "%s\n%s\n", text.String(), closing)

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"path/filepath"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"coup/internal/command/cli"
+	"coup/internal/flaghelp"
 	"coup/internal/plaintext"
 	"coup/internal/spec"
 )
@@ -27,8 +27,7 @@ func acceptVariants(root *cobra.Command) {
 		return pflag.NormalizedName(spec.Name(name))
 	})
 	root.SetFlagErrorFunc(flagError)
-	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages",
-		fmt.Sprint(".FlagUsagesWrapped ", helpWidth)))
+	flaghelp.Use(root, helpWidth)
 }
 
 // flagError rewrites a flag parsing error to suggest a fix.

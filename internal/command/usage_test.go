@@ -10,6 +10,7 @@ import (
 
 	"coup/internal/command/cli"
 	"coup/internal/command/testbed"
+	"coup/internal/flaghelp"
 )
 
 // mostHelp is the maximum number of lines in the help of a flag.
@@ -21,7 +22,7 @@ func TestHelpOfFlagsIsShort(t *testing.T) {
 	begins := regexp.MustCompile(`^ +(-\w, |    )--`)
 	for _, cmd := range root.Commands() {
 		lines, flag := 0, ""
-		for line := range strings.Lines(cmd.LocalFlags().FlagUsagesWrapped(helpWidth)) {
+		for line := range strings.Lines(flaghelp.Text(helpWidth, cmd.LocalFlags())) {
 			if begins.MatchString(line) {
 				lines, flag = 0, line
 			}

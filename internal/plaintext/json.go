@@ -6,16 +6,24 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
 )
 
 // RewordJSON makes a type error of package json name the key instead of a Go type. It returns other errors unchanged.
 func RewordJSON(err error) error {
 	if wrong, is := errors.AsType[*json.UnmarshalTypeError](err); is {
-		return fmt.Errorf("a value in %s must be %s", cmp.Or(wrong.Field, "it"),
+		return fmt.Errorf("a value in %s must be %s", cmp.Or(wrongKey(wrong), "it"),
 			cmp.Or(kinds[wrong.Type.Kind()], kinds[reflect.Int]))
 	}
 	return err
 }
+
+// wrongKey returns the key whose value has the wrong type, without the indexes of list elements.
+func wrongKey(wrong *json.UnmarshalTypeError) string {
+	return listIndex.ReplaceAllString(wrong.Field, "")
+}
+
+var listIndex = regexp.MustCompile(`(\.\d+)+$`)
 
 // kinds describes each kind of value for error messages.
 var kinds = map[reflect.Kind]string{

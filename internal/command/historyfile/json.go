@@ -36,7 +36,7 @@ func splitEvents(out io.Writer, text io.Reader, array bool) error {
 	}
 	for events := 0; from.More(); events++ {
 		var event json.RawMessage
-		if err := from.Decode(&event); err != nil && limited.N == 0 {
+		if err := from.Decode(&event); err != nil && (limited.N == 0 || array && isDrained(from)) {
 			break
 		} else if err != nil {
 			return fmt.Errorf("event %d: %w", events+1, err)
@@ -59,4 +59,10 @@ func splitEvents(out io.Writer, text io.Reader, array bool) error {
 		return err
 	}
 	return nil
+}
+
+// isDrained reports whether a decoder has consumed all but the white space of what it has read.
+func isDrained(d *json.Decoder) bool {
+	rest, _ := io.ReadAll(d.Buffered()) // it reads from memory
+	return len(bytes.TrimSpace(rest)) == 0
 }

@@ -28,8 +28,8 @@ var layers = [][]string{
 	{"nemesis", "workload", "checker"},
 	{"cluster", "docker", "history", "host"},
 	{"raftnode"},
-	{"atomicfile", "catchup", "checkout", "docgen", "faultspec", "format", "machine", "namespace", "plaintext", "process",
-		"random", "secret", "seeds", "usage", "version"},
+	{"atomicfile", "catchup", "checkout", "docgen", "faultspec", "flaghelp", "format", "machine", "namespace", "plaintext",
+		"process", "random", "secret", "seeds", "usage", "version"},
 }
 
 // exceptions lists the imports that run against the order.

@@ -78,6 +78,17 @@ func MissedDeadlines(e record.Evidence, options Options) (reasons []record.Reaso
 	return reasons
 }
 
+// WaitFor returns the last wait that the run gave up with an anomaly, which has no times of its own.
+func WaitFor(a record.Anomaly, incidents []record.Incident) (wait record.Span, found bool) {
+	for _, missed := range slices.Backward(incidents) {
+		same := goals[missed.Goal].kind == a.Kind && slices.Equal(missed.Nodes, a.Nodes)
+		if missed.Kind == record.IncidentDeadline && same {
+			return record.Span{From: missed.Since, To: missed.At}, true
+		}
+	}
+	return record.Span{}, false
+}
+
 // doubtAbout returns why the system may not be to blame for a missed deadline, or "", and the ID of that rule.
 func doubtAbout(missed record.Incident, e record.Evidence, options Options) (id, why string) {
 	waited := record.Span{From: missed.Since, To: missed.At}

@@ -22,7 +22,7 @@ func Failures(r rundir.Record, reasons []record.Reason, done ...actions.Action) 
 	}
 	dir, info := r.Dir, r.Info
 	run := failure.Run{Members: info.Check.Members, Ops: r.Ops, Final: info.Timeline.Final, Events: r.Faults,
-		Known: info.Known, Data: info.DataOf, Observations: r.Observations, Actions: done}
+		Known: info.Known, Data: info.DataOf, Observations: r.Observations, Incidents: r.Incidents, Actions: done}
 	if root, err := os.OpenRoot(rundir.LogsDir(dir)); err == nil {
 		defer root.Close()
 		clock := info.LogClock()

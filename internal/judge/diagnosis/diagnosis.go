@@ -51,7 +51,8 @@ const (
 type derivation func(Record, Symptom) string
 
 var (
-	outageDerivations  = []derivation{leadershipInOutage, nodeInOutage, laggingNode, logsWithoutLeader}
+	outageDerivations = []derivation{leadershipInOutage, nodeInOutage, laggingNode, logsWithoutLeader,
+		changesBefore}
 	anomalyDerivations = []derivation{repeatedWrite, roleOfNode, returnOfNode, termOfWrite, writeAtDeposedLeader,
 		electionWithOlderLog, laterReads, restartsBetweenLeaders}
 )

@@ -247,3 +247,18 @@ func TestLeadersWithoutTerms(t *testing.T) {
 	require.Empty(t, alone.Facts(stale("n1")))
 	require.Empty(t, alone.Mechanism(outage()))
 }
+
+func TestChangesBefore(t *testing.T) {
+	request := func(name, node string, at int) actions.Action {
+		return actions.Action{Name: name, Nodes: []string{node}, Request: true, Proven: true, Begun: ms(at), Cleared: ms(at)}
+	}
+	refused := request("remove", "n1", 9500)
+	refused.Refused = true
+	r := Record{Actions: []actions.Action{request("add", "n5", 1000), request("add-learner", "n4", 6000),
+		kill("n4", 7000, 9000), request("promote", "n4", 8000), refused, request("remove", "n2", 11_000)}}
+	require.Equal(t, "The last requests before it were `add-learner n4` at 6.0s and `promote n4` at 8.0s "+
+		"(while n4 was down).", changesBefore(r, outage()))
+	early := Record{Actions: r.Actions[:1]}
+	require.Empty(t, changesBefore(early, outage()))
+	require.Equal(t, "The last request before it was `add n5` at 1.0s.", changesBefore(early, outage("n5")))
+}

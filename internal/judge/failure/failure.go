@@ -26,8 +26,9 @@ type Run struct {
 	Ops     []history.Op
 	Final   time.Duration // when the final reads began; 0 if there were none
 	Events  []nemesis.Event
-	// Observations and Actions explain the failures, and tell the mechanisms of outages apart.
+	// Observations, Incidents and Actions explain the failures, and tell the mechanisms of outages apart.
 	Observations []record.Observation
+	Incidents    []record.Incident
 	Actions      []actions.Action
 	Logs         Logs
 	Known        []checker.KnownFailure
@@ -81,7 +82,7 @@ func Group(reasons []record.Reason, run Run) []checker.Failure {
 	findIncomplete(symptoms, run)
 	dateRecoveries(symptoms, run.Ops)
 	for _, s := range symptoms {
-		s.mechanism = run.record().Mechanism(s.facts())
+		s.mechanism = run.record().Mechanism(s.facts(run))
 	}
 	lossFirst := map[string]int{lostWrite: -1} // it explains other anomalies
 	slices.SortStableFunc(symptoms, func(a, b *symptom) int {

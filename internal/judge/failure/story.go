@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"coup/checker"
+	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/internal/judge/actions"
 	"coup/internal/judge/diagnosis"
@@ -15,11 +16,14 @@ func (r Run) record() diagnosis.Record {
 }
 
 // facts returns the symptom in the form that package diagnosis explains.
-func (s *symptom) facts() diagnosis.Symptom {
+func (s *symptom) facts(run Run) diagnosis.Symptom {
 	d := diagnosis.Symptom{Kind: s.Anomaly.Kind, Nodes: s.nodes, Key: s.Anomaly.Key, Since: s.since, At: s.at,
 		Outage: s.role == outage || s.role == partial}
 	if d.Outage {
 		d.Since = s.onset()
+	}
+	if wait, found := progress.WaitFor(*s.Anomaly, run.Incidents); found && d.Outage && d.Since == record.Never {
+		d.Since, d.At = wait.From, wait.To
 	}
 	if s.firstStart { // the observations are those of another cluster
 		d.Since, d.At = record.Never, record.Never
@@ -38,7 +42,7 @@ var titleEndings = map[string]string{
 
 // tell sets the parts of a failure that must all belong to one symptom: the one that its proof shows.
 func (s *symptom) tell(f *checker.Failure, run Run) {
-	facts := s.facts()
+	facts := s.facts(run)
 	f.Title, f.Observed = s.title()+titleEndings[s.mechanism], run.record().Facts(facts)
 	if s.anomaly == staleValue {
 		f.Title = cmp.Or(run.record().WrongCAS(facts), f.Title)

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/history"
@@ -134,4 +135,15 @@ func TestTheTitleOfAWrongCASDoesNotClaimAStaleValue(t *testing.T) {
 		require.Equal(t, title, f.Title)
 		require.Equal(t, staleValue, f.Signature)
 	}
+}
+
+func TestAMissedDeadlineIsExplainedByItsWait(t *testing.T) {
+	run := Run{
+		Observations: []record.Observation{{Node: "n1", Role: "leader", Term: 3}, {Node: "n2", Role: "follower", Term: 3}},
+		Incidents: []record.Incident{{Kind: record.IncidentDeadline, Goal: progress.GoalMajority, Since: 10 * time.Second,
+			At: 30 * time.Second, Limit: 20 * time.Second, Detail: "every write failed"}}}
+	missed := record.Anomaly{Kind: record.AnomalyOutage}.Reason(record.Unavailable, "No write was acknowledged.")
+	f := Group([]record.Reason{missed}, run)[0]
+	require.Equal(t, []any{diagnosis.StuckLeader, 10 * time.Second}, []any{f.Mechanism, f.Moment})
+	require.Equal(t, []string{"n1 kept leading term 3, and no node began a later term."}, f.Observed)
 }

@@ -1,0 +1,60 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/internal/format"
+)
+
+// mostChanges is the maximum number of requests that changesBefore lists.
+const mostChanges = 3
+
+// changesBefore lists the admin requests that shortly preceded an outage and were not refused, and says which nodes
+// missed them. The outage itself usually begins with a later fault, which only makes the cluster depend on those nodes.
+func changesBefore(r Record, s Symptom) string {
+	var changes []string
+	for _, a := range r.Actions {
+		window := recent
+		if len(s.Nodes) > 0 && slices.Contains(a.Nodes, s.Nodes[0]) { // one stuck node is noticed later than an outage
+			window = 4 * recent
+		}
+		if !a.Request || a.Refused || a.Begun > s.Since || a.Begun < s.Since-window {
+			continue
+		}
+		text := fmt.Sprintf("`%s` at %s", a.Title(), format.Time(a.Begun))
+		if absent := r.absences(a.Begun); len(absent) > 0 {
+			text += " (while " + format.List(absent) + ")"
+		}
+		changes = append(changes, text)
+	}
+	switch len(changes) {
+	case 0:
+		return ""
+	case 1:
+		return "The last request before it was " + changes[0] + "."
+	}
+	return "The last requests before it were " + format.List(changes[max(0, len(changes)-mostChanges):]) + "."
+}
+
+// absences returns a clause for each node that a proven action kept from its peers at a time.
+func (r Record) absences(at time.Duration) (clauses []string) {
+	for _, a := range r.Actions {
+		if !a.Proven || a.EndUnknown || at < a.From || at > a.To {
+			continue
+		}
+		for _, node := range a.Nodes {
+			switch {
+			case slices.Contains(a.Killed, node):
+				clauses = append(clauses, node+" was down")
+			case slices.Contains(a.Paused, node):
+				clauses = append(clauses, node+" was paused")
+			case a.Severs && a.Isolates(node):
+				clauses = append(clauses, node+" was partitioned")
+			}
+		}
+	}
+	slices.Sort(clauses)
+	return slices.Compact(clauses)
+}

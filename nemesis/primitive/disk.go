@@ -141,9 +141,13 @@ func (b *BrokenDisk) Inject(ctx context.Context, f cluster.DiskFaults) (cluster.
 	return broken, err
 }
 
-// AwaitDelay waits until an fsync has been delayed since Inject.
+// AwaitDelay waits until an fsync has been delayed since Inject. A restart of the node ends the fault but may keep the
+// counters, which then prove nothing about the present.
 func (b *BrokenDisk) AwaitDelay(ctx context.Context) (map[string]cluster.Failpoints, error) {
 	return b.ShowsWithin(ctx, WriteTime, func(now cluster.Failpoints) error {
+		if now.Disk.Faults == (cluster.DiskFaults{}) {
+			return fmt.Errorf("the disk of %s is no longer slow", b.Node)
+		}
 		if now.Disk.Counts.SyncsDelayed <= b.before.SyncsDelayed {
 			return fmt.Errorf("%s did not call fsync", b.Node)
 		}

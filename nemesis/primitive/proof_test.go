@@ -127,6 +127,12 @@ func waits(p *puppets) {
 	}
 }
 
+// restarts delays an fsync, and then loses its faults but not its counters.
+func restarts(p *puppets) {
+	p.report.Disk.Counts.SyncsDelayed++
+	p.report.Disk.Faults = cluster.DiskFaults{}
+}
+
 // befalls counts an affected message, as a node does when the fault works.
 func befalls(p *puppets) {
 	c := &p.report.Messages.Counts
@@ -155,6 +161,7 @@ func TestFaultsWithFailpointsAreProven(t *testing.T) {
 		{"a node that goes on with a full disk", "full-disk", func(*puppets) {}, "should be dead"},
 		{"a disk that waits", "slow-fsync", func(p *puppets) { p.obey = waits }, ""},
 		{"a disk to which nothing is written", "slow-fsync", func(*puppets) {}, "did not call fsync"},
+		{"a disk that a restart has repaired", "slow-fsync", func(p *puppets) { p.obey = restarts }, "no longer slow"},
 		{"a clock that goes right", "clock-rate", func(*puppets) {}, "at the rate"},
 		{"a clock that does not jump", "jump-clock", func(*puppets) {}, "jumped by"},
 		{"messages that come late", "delay-messages", func(p *puppets) { p.obey = befalls }, ""},

@@ -66,7 +66,7 @@ func answerPassage(text, label string, failed bool) passage {
 	case answers.LikelyCause, answers.Cause:
 		return prose(text, 3, essential)
 	case answers.Observed:
-		return prose(text, 3, essential)
+		return prose(text, 5, essential)
 	case answers.Stalled:
 		return prose(text, 1, essential)
 	case answers.History:

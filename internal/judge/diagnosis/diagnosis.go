@@ -53,8 +53,8 @@ type derivation func(Record, Symptom) string
 var (
 	outageDerivations = []derivation{leadershipInOutage, nodeInOutage, laggingNode, logsWithoutLeader,
 		changesBefore}
-	anomalyDerivations = []derivation{repeatedWrite, roleOfNode, returnOfNode, termOfWrite, writeAtDeposedLeader,
-		electionWithOlderLog, laterReads, restartsBetweenLeaders}
+	anomalyDerivations = []derivation{repeatedWrite, roleOfNode, returnOfNode, writeAtDeposedLeader,
+		electionWithOlderLog, laterReads, termOfWrite, restartsBetweenLeaders}
 )
 
 // Facts returns sentences on the state of the cluster during a symptom, the most telling first.

@@ -154,6 +154,8 @@ func TestLaterReads(t *testing.T) {
 
 func TestMechanismsOfOutages(t *testing.T) {
 	lost := silent("n1", 10_000)
+	loyal := after(status{Node: "n2", Role: "follower", Term: 3, Leader: "n1"},
+		status{Node: "n3", Role: "follower", Term: 3, Leader: "n1"}, lost)
 	for _, c := range []struct {
 		Record
 		mechanism, fact string
@@ -161,6 +163,9 @@ func TestMechanismsOfOutages(t *testing.T) {
 		{after(), StuckLeader, "n1 kept leading term 3, and no node began a later term."},
 		{after(withLog(leads("n1", 30_000, 3), 812, 1, 1400, 3)), StuckLeader,
 			"n1 kept leading term 3, and no node began a later term; its log reached index 1,400, but it had applied only 812."},
+		{loyal, StuckLeader, "n1 did not respond to status requests, but n2 and n3 kept following it in term 3."},
+		{Record{Observations: loyal.Observations, Actions: []actions.Action{kill("n1", 10_000, 60_000)}}, NoLeader,
+			"No node led, and none went beyond term 3."},
 		{after(lost), NoLeader, "No node led, and none went beyond term 3."},
 		{after(lost, follows("n2", 12_000, 4), follows("n3", 25_000, 5), follows("n2", 35_000, 7)), FailedElections,
 			"4 terms passed without a leader, up to term 7."},

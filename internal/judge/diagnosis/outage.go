@@ -97,6 +97,10 @@ func (r Record) withoutLeader(s Symptom, span record.Span) (mechanism, fact stri
 		return FailedElections, fmt.Sprintf("%s passed without a leader, up to term %d.",
 			format.Of(int(after-last.first.Term), "term"), after)
 	}
+	if followers := r.followersOf(last.first, span); len(followers) > 0 && after == last.first.Term {
+		return StuckLeader, fmt.Sprintf("%s did not respond to status requests, but %s kept following it%s.",
+			last.first.Node, format.List(followers), inTerm(after))
+	}
 	if after == 0 {
 		return NoLeader, "No node reported that it led."
 	}
@@ -104,6 +108,17 @@ func (r Record) withoutLeader(s Symptom, span record.Span) (mechanism, fact stri
 		return NoLeader, fmt.Sprintf("No node led, and none went beyond term %d.", after)
 	}
 	return NoLeader, fmt.Sprintf("No node led, and the term rose only to %d.", after)
+}
+
+// followersOf returns the nodes that responded during a span, if all of them named a leader throughout it. It returns
+// none if coup kept any node away, because they may then merely not have noticed that their leader was gone.
+func (r Record) followersOf(leader record.Observation, span record.Span) []string {
+	seen := r.during(span)
+	dissents := func(o record.Observation) bool { return responds(o) && o.Leader != leader.Node }
+	if leader.Node == "" || slices.ContainsFunc(seen, dissents) || len(r.absences(span.From)) > 0 {
+		return nil
+	}
+	return nodesOf(seen, responds)
 }
 
 func (r Record) highestTerm(at time.Duration) (term uint64) {

@@ -30,7 +30,5 @@ func Text(width int, flags *pflag.FlagSet) string {
 	return shown.FlagUsagesWrapped(width)
 }
 
-// A bareSwitch is a Boolean flag that pflag shows without "[=true|false]", which would narrow every description.
+// A bareSwitch hides the method IsBoolFlag, so that pflag omits "[=true|false]", which would narrow every description.
 type bareSwitch struct{ pflag.Value }
-
-func (bareSwitch) Type() string { return "boolfunc" }

@@ -18,6 +18,7 @@ import (
 	"coup/internal/random"
 	"coup/nemesis"
 	"coup/nemesis/liveness"
+	"coup/nemesis/reconfig"
 	"coup/nemesis/script"
 	"coup/nemesis/strategy"
 )
@@ -167,6 +168,9 @@ func (p *player) play(ctx context.Context) {
 		defer p.mu.Unlock()
 		p.finished = true
 	}()
+	if p.script.Has(script.Remove) {
+		p.await(reconfig.StragglerWait(p.scene), nil)
+	}
 	p.began = p.now()
 	p.unfinished = ""
 	p.consensus = liveness.OwesProgress(ctx, p.scene)

@@ -58,6 +58,7 @@ type adminClients struct {
 	settled      bool            // no change has been sent since config was listed
 	removeSent   map[string]bool // nodes that may have been removed
 	pendingUntil time.Time       // until then, a request with an unknown outcome may still take effect
+	divertsUntil time.Time       // the same for those that could alter the original members
 	lastError    error           // of a change
 }
 
@@ -102,15 +103,6 @@ func (a *adminClients) allowExit(id string) {
 	}
 	if words := cmp.Or(a.farewell, a.software.Farewell()); words != "" {
 		e.ExpectExit(id, words)
-	}
-}
-
-func (a *adminClients) mayStillChange() bool { return time.Now().Before(a.pendingUntil) }
-
-// extendPending allows for a request that was queued behind a failure, which was healed at the given time.
-func (a *adminClients) extendPending(healed time.Time) {
-	if a.mayStillChange() && a.pendingUntil.Before(healed.Add(PendingTime)) {
-		a.pendingUntil = healed.Add(PendingTime)
 	}
 }
 
@@ -197,7 +189,7 @@ func (a *adminClients) send(ctx context.Context, client int, node string, change
 		}
 	}
 	if result == membership.Unknown && changes[0].op != membership.Transfer {
-		a.pendingUntil = time.Now().Add(PendingTime)
+		a.notePending(changes)
 	}
 	if err != nil {
 		err = cluster.NameRequest(fmt.Sprint(changes[0].op, " ", changes[0].member), node, err)

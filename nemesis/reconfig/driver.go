@@ -89,6 +89,7 @@ func newReconfiguration(s *nemesis.Scene, name string) *reconfiguration {
 
 // begin lists the members and starts the spare nodes. If that fails, it returns the result of the injection.
 func (r *reconfiguration) begin(ctx context.Context) (_ nemesis.Installed, _ nemesis.Outcome, ok bool) {
+	nemesis.Pause(ctx, StragglerWait(r.scene))
 	if err := r.ProveWithin(ctx, nemesis.ProofTime+r.failover, r.checkInitial); err != nil {
 		return nil, nemesis.Skipped(err), false
 	}
@@ -293,7 +294,11 @@ func (r *reconfiguration) Rest() time.Duration {
 	if r.violation != nil || r.stuck {
 		return -1
 	}
-	return nemesis.DrawTime(r.scene.Rand, 50*time.Millisecond, 400*time.Millisecond)
+	rest := nemesis.DrawTime(r.scene.Rand, 50*time.Millisecond, 400*time.Millisecond)
+	if r.name == ChangeRoles { // an episode begins with no request pending, and healing may become due before that
+		return max(rest, time.Until(r.pendingUntil))
+	}
+	return rest
 }
 
 // Violation returns the violation that the fault has found in its own requests so far, or nil.
@@ -445,23 +450,41 @@ func (r *reconfiguration) listAtEveryVoter(ctx context.Context) {
 	group.Wait()
 }
 
-// restoreStep makes one change toward the original members. It returns nil once nothing is left to do.
+// restoreStep changes the members toward the original ones, until a change fails or is not listed at once. It returns
+// nil once nothing is left to do.
 func (r *reconfiguration) restoreStep(ctx context.Context) error {
-	if wait := time.Until(r.pendingUntil); r.settled && r.nextChangeToward(r.original) == (change{}) && wait > 0 {
-		nemesis.Pause(ctx, wait)
+	var acknowledged change
+	for range 2*len(r.movable) + 1 {
+		r.leaveStragglers()
+		if r.settled && r.nextChangeToward(r.original) == (change{}) {
+			nemesis.Pause(ctx, time.Until(r.pendingUntil))
+		}
+		final := !r.mayStillChange()
+		if err := r.recoverCluster(ctx); err != nil {
+			return err
+		}
+		c := r.nextChangeToward(r.original)
+		switch {
+		case c.op == membership.Join:
+			return cmp.Or(r.join(ctx, c.member), fmt.Errorf("%s has not joined yet", c.member))
+		case c.op == "" && !final:
+			return errors.New("a request with an unknown outcome may still take effect")
+		case c.op == "":
+			return r.dismissSpares(ctx)
+		}
+		if c == acknowledged {
+			break
+		}
+		if err := r.sendToVoters(ctx, c); err != nil {
+			return err
+		}
+		acknowledged = c
 	}
-	final := !r.mayStillChange()
-	if err := r.recoverCluster(ctx); err != nil {
-		return err
-	}
-	switch c := r.nextChangeToward(r.original); {
-	case c.op == membership.Join:
-		return cmp.Or(r.join(ctx, c.member), fmt.Errorf("%s has not joined yet", c.member))
-	case c.op != "":
-		return cmp.Or(r.sendToVoters(ctx, c), fmt.Errorf("%s %s was acknowledged, but is not listed yet", c.op, c.member))
-	case !final:
-		return errors.New("a request with an unknown outcome may still take effect")
-	}
+	return fmt.Errorf("%s %s was acknowledged, but is not listed yet", acknowledged.op, acknowledged.member)
+}
+
+// dismissSpares stops the spare nodes, and returns an error unless the original members are listed and respond.
+func (r *reconfiguration) dismissSpares(ctx context.Context) error {
 	for _, id := range r.movable {
 		_, running := r.runningNode(id)
 		var err error

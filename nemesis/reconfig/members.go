@@ -178,6 +178,7 @@ func changeMembers(ctx context.Context, s *nemesis.Scene, draw DrawChange) (neme
 	if a == nil || len(nemesis.Serving(s.View, s.Cluster)) == 0 {
 		return nil, nemesis.Skipped(errors.New("no majority is left to agree on a change"))
 	}
+	nemesis.Pause(ctx, StragglerWait(s))
 	r := NewActiveChange(s, a, nemesis.IDs(s.Cluster))
 	voters := r.Before
 	if RejoinsEmpty(a) {

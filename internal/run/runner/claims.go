@@ -8,6 +8,7 @@ import (
 
 	"coup/checker/progress"
 	"coup/nemesis"
+	"coup/nemesis/reconfig"
 )
 
 // claims records which resources each active fault uses, so that faults in different lanes do not interfere. A fault is
@@ -16,7 +17,8 @@ import (
 // Failed claims are queued: until a waiting fault succeeds or gives up, no later fault gets any of the resources it
 // asked for. Otherwise a fault that needs all nodes could starve while other faults take one node each.
 type claims struct {
-	members []string // the initial nodes
+	members    []string // the initial nodes
+	stragglers reconfig.Stragglers
 
 	mu      sync.Mutex
 	held    map[string][]nemesis.Resource // by lane

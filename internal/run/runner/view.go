@@ -11,6 +11,7 @@ import (
 	"coup/internal/run/schedule"
 	"coup/nemesis"
 	"coup/nemesis/primitive"
+	"coup/nemesis/reconfig"
 )
 
 // A laneView is the nemesis.View given to the fault in one lane. It remembers the leaders that it last reported before
@@ -79,6 +80,11 @@ func (c *laneView) Claim(things ...nemesis.Resource) error {
 
 // Serving implements nemesis.Claims.
 func (c *laneView) Serving() []string { return c.claims.serving() }
+
+var _ reconfig.StragglerView = (*laneView)(nil)
+
+// Stragglers implements reconfig.StragglerView.
+func (c *laneView) Stragglers() *reconfig.Stragglers { return &c.claims.stragglers }
 
 // Leaders implements nemesis.View.
 func (c *laneView) Leaders(ctx context.Context) []string {

@@ -1,0 +1,66 @@
+package reconfig
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"coup/history/membership"
+	"coup/nemesis"
+)
+
+// This file tracks the requests with an unknown outcome, which may take effect for [PendingTime].
+
+// Stragglers holds the time until which the requests of a healed fault may still take effect. They cannot change the
+// original members, but could undo a change of the next fault. The zero value has none.
+type Stragglers struct{ until atomic.Pointer[time.Time] }
+
+// A StragglerView is a View whose faults share their [Stragglers]. Without one, a fault waits for its own.
+type StragglerView interface{ Stragglers() *Stragglers }
+
+// StragglerWait returns how long a fault must wait before it changes the members.
+func StragglerWait(s *nemesis.Scene) time.Duration {
+	if v, shares := s.View.(StragglerView); shares {
+		if until := v.Stragglers().until.Load(); until != nil {
+			return max(0, time.Until(*until))
+		}
+	}
+	return 0
+}
+
+// notePending notes that changes have ended with an unknown outcome. The caller holds a.mu.
+func (a *adminClients) notePending(changes []change) {
+	a.pendingUntil = time.Now().Add(PendingTime)
+	if slices.ContainsFunc(changes, a.diverts) {
+		a.divertsUntil = a.pendingUntil
+	}
+}
+
+// diverts reports whether a change could alter the original members if it took effect after their restoration. With
+// learners, an addition may begin by demoting its node.
+func (a *adminClients) diverts(c change) bool {
+	restoring := membership.Remove
+	if a.history.Initial.Contains(c.member) {
+		restoring = membership.Add
+	}
+	return c.op != restoring || a.features.Learners || a.stopsWhenRemoved()
+}
+
+func (a *adminClients) mayStillChange() bool { return time.Now().Before(a.pendingUntil) }
+
+// extendPending allows for a request that was queued behind a failure, which was healed at the given time.
+func (a *adminClients) extendPending(healed time.Time) {
+	for _, until := range []*time.Time{&a.pendingUntil, &a.divertsUntil} {
+		if time.Now().Before(*until) && until.Before(healed.Add(PendingTime)) {
+			*until = healed.Add(PendingTime)
+		}
+	}
+}
+
+// leaveStragglers leaves it to the next fault to wait for the requests that cannot alter the original members.
+func (r *reconfiguration) leaveStragglers() {
+	if v, shares := r.scene.View.(StragglerView); shares && r.mayStillChange() {
+		v.Stragglers().until.Store(new(r.pendingUntil))
+		r.pendingUntil = r.divertsUntil
+	}
+}

@@ -26,6 +26,7 @@ import (
 	"coup/checker/register"
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/nemesis/strategy"
 	"coup/workload"
 )
@@ -194,7 +195,7 @@ func Faults(s System) []nemesis.Fault {
 		all = b.Faults()
 	}
 	for _, m := range maintenanceOf(s) {
-		all = slices.Concat(all, m.forNemesis().Faults())
+		all = slices.Concat(all, catalogue.MaintenanceFaults(m.forNemesis()))
 	}
 	return all
 }

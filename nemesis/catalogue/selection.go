@@ -155,7 +155,7 @@ func Find(name string) (nemesis.Fault, bool) {
 			return *f, true
 		}
 	}
-	if f, found := maintenance.Find(name); found {
+	if f, found := findMaintenance(name); found {
 		return f, true
 	}
 	f, found, _ := findTriggered(name)

@@ -29,14 +29,17 @@ const (
 	repeatBackoff = 2 * time.Millisecond
 	// queuedCalls is how many calls wait at a node that must be busy with the operation at an unknown moment.
 	queuedCalls = 4
+	// CatchUpRest is the time between two calls on a node that catches up, which may take only milliseconds.
+	CatchUpRest = 15 * time.Millisecond
 )
 
 // A Caller makes and records the calls of one injection. It is safe for concurrent use.
 type Caller struct {
 	*Operation
-	scene *nemesis.Scene
-	state *State
-	order []string // the nodes, in order of preference
+	scene  *nemesis.Scene
+	state  *State
+	order  []string // the nodes, in order of preference
+	called []string // by the latest Complete
 
 	lasting context.Context // of the calls, which may outlast the injection
 	Abandon context.CancelFunc
@@ -57,11 +60,26 @@ type Caller struct {
 // Begin returns a [Caller] that has made no call yet.
 func (m *Operation) Begin(ctx context.Context, s *nemesis.Scene) *Caller {
 	order := s.Preferred(nemesis.Shuffled(nemesis.IDs(s.Cluster), s.Rand))
-	others := nemesis.Without(order, s.PreviousTargets...)
-	r := &Caller{Operation: m, scene: s, state: maintenanceStateOf(s.View),
-		order: append(nemesis.Without(order, others...), others...)}
+	r := &Caller{Operation: m, scene: s, state: maintenanceStateOf(s.View), order: order}
+	r.Prefer(s.PreviousTargets, order)
 	r.lasting, r.Abandon = context.WithCancel(context.WithoutCancel(ctx))
 	return r
+}
+
+// Order returns the nodes in the order in which they are chosen for calls.
+func (r *Caller) Order() []string { return slices.Clone(r.order) }
+
+// Prefer makes later calls choose among the preferred nodes first, and then among the others.
+func (r *Caller) Prefer(preferred, others []string) {
+	among := func(nodes []string) []string { return nemesis.Without(r.order, nemesis.Without(r.order, nodes...)...) }
+	r.order = append(among(preferred), among(nemesis.Without(others, preferred...))...)
+}
+
+// SetIdle says whether the clients are stopped during the next calls.
+func (r *Caller) SetIdle(idle bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.idle = idle
 }
 
 // eligible returns those of the nodes that now have the role that the operation needs.
@@ -134,8 +152,12 @@ func (r *Caller) send(ctx context.Context, node string) (history.Type, error) {
 	return history.Fail, errors.New("no workload is running")
 }
 
-// start calls the nodes at once, in the background. The result is closed when all calls have returned.
-func (r *Caller) start(nodes ...string) <-chan struct{} {
+// aim calls the nodes at once, in the background, so that a fault can interrupt them. The result is closed when all
+// calls have returned.
+func (r *Caller) aim(nodes ...string) <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.aimedFrom = len(r.calls)
 	done := make(chan struct{})
 	r.Running.Go(func() {
 		defer close(done)
@@ -144,13 +166,15 @@ func (r *Caller) start(nodes ...string) <-chan struct{} {
 	return done
 }
 
-// aim is like start, for the calls that a fault is meant to interrupt.
-func (r *Caller) aim(nodes ...string) <-chan struct{} {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.aimedFrom = len(r.calls)
-	return r.start(nodes...)
+// Aim begins a call on up to n nodes. The result returned is closed once all of those calls have returned.
+func (r *Caller) Aim(ctx context.Context, n int) (nodes []string, returned <-chan struct{}, err error) {
+	if nodes = r.choose(ctx, n); len(nodes) == 0 {
+		return nil, nil, errors.New(noRole)
+	}
+	return nodes, r.aim(nodes...), nil
 }
+
+const noRole = "no node had the role that it needs"
 
 // checkAim notes whether the system refused all calls of aim. An error is no refusal if the fault may have caused it,
 // as it may have in any case if hit is true.
@@ -163,23 +187,26 @@ func (r *Caller) checkAim(hit bool) {
 	})
 }
 
-// requireAnother makes the injection count only if a further call succeeds.
-func (r *Caller) requireAnother() {
+// RequireAnother makes the injection count only if a further call succeeds.
+func (r *Caller) RequireAnother() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.succeeded = false
 }
 
-// complete performs the operation on up to n nodes at once, and tries again unless a call has succeeded. It returns the
+// Complete performs the operation on up to n nodes at once, and tries again unless a call has succeeded. It returns the
 // nodes and the duration of the last try.
-func (r *Caller) complete(ctx context.Context, n int) (nodes []string, took time.Duration, ok bool) {
+func (r *Caller) Complete(ctx context.Context, n int) (nodes []string, took time.Duration, err error) {
 	for try := 1; ; try++ {
 		nodes = r.choose(ctx, n)
+		r.called = nodes
 		begun := time.Now()
-		_ = nemesis.Executor{Cluster: r.scene.Cluster}.Each(nodes, r.callUndisturbed) // the errors are recorded
-		took, ok = time.Since(begun), r.accepted()
-		if ok || len(nodes) == 0 || try == maintenanceTries || took >= r.Timeout/2 || !nemesis.Pause(ctx, CallInterval) {
-			return nodes, took, ok
+		failure := nemesis.Executor{Cluster: r.scene.Cluster}.Each(nodes, r.callUndisturbed)
+		if took = max(1, time.Since(begun)); r.accepted() {
+			return nodes, took, nil
+		}
+		if len(nodes) == 0 || try == maintenanceTries || took >= r.Timeout/2 || !nemesis.Pause(ctx, CallInterval) {
+			return nodes, took, cmp.Or(failure, errors.New(noRole))
 		}
 		r.order = append(nemesis.Without(r.order, nodes...), nodes...) // another node may accept it
 	}
@@ -201,16 +228,25 @@ func (r *Caller) Repeat(nodes func() []string, rest time.Duration) (stop func())
 	return stop
 }
 
-// queue keeps several calls in flight on a node, in the background, until stop is called or done returns true.
-func (r *Caller) queue(node string, done func(context.Context) bool) (stop func()) {
-	ctx, stop := context.WithTimeout(r.lasting, reconfig.Patience)
+// Queue keeps several calls in flight on a lagging node, in the background, until stop is called or the node has
+// received what it missed. A later call could repair their damage.
+func (r *Caller) Queue(ctx context.Context, node string) (stop func()) {
+	missed, before := r.scene.Committed(ctx), uint64(0)
+	if now, err := r.scene.Status(ctx, node); err == nil {
+		before = now.Commit
+	}
+	done := func(ctx context.Context) bool {
+		now, err := r.scene.Status(ctx, node)
+		return err == nil && now.Commit >= missed && missed > before
+	}
+	ctx, stop = context.WithTimeout(r.lasting, reconfig.Patience)
 	for range queuedCalls {
 		r.Running.Go(func() {
 			for turn := 0; turn < maxRepeats && ctx.Err() == nil && !done(ctx); turn++ {
 				if r.call(node) != nil {
 					nemesis.Pause(ctx, time.Duration(turn)*repeatBackoff)
 				}
-				nemesis.Pause(ctx, catchUpRest)
+				nemesis.Pause(ctx, CatchUpRest)
 			}
 		})
 	}
@@ -226,16 +262,13 @@ func (r *Caller) stopClients(ctx context.Context) (resume func()) {
 	if clients, directs := r.scene.View.(nemesis.WorkloadController); directs {
 		resume = clients.StopClients(ctx)
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.idle = resume != nil; !r.idle {
+	if resume == nil {
 		return func() {}
 	}
+	r.SetIdle(true)
 	restart := resume
 	return func() {
-		r.mu.Lock()
-		r.idle = false
-		r.mu.Unlock()
+		r.SetIdle(false)
 		restart()
 	}
 }
@@ -247,8 +280,8 @@ func (r *Caller) accepted() bool {
 	return r.succeeded || slices.ContainsFunc(r.calls, func(c *nemesis.MaintenanceCall) bool { return c.Outcome == "" })
 }
 
-// markInterrupted marks the calls that are in flight.
-func (r *Caller) markInterrupted() {
+// MarkInterrupted marks the calls that are in flight.
+func (r *Caller) MarkInterrupted() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, c := range r.calls {
@@ -269,7 +302,7 @@ func (r *Caller) untested() string {
 	if r.succeeded {
 		return ""
 	}
-	return fmt.Sprintf("could not run %s: %s", r.Name, cmp.Or(r.lastError, "no node had the role that it needs"))
+	return fmt.Sprintf("could not run %s: %s", r.Name, cmp.Or(r.lastError, noRole))
 }
 
 // TakeReturned removes the calls that have returned from r.calls, and returns them.
@@ -288,8 +321,31 @@ func (r *Caller) TakeReturned() (returned []nemesis.MaintenanceCall) {
 	return returned
 }
 
+// Interrupted is like Beside for a fault that was aimed at the latest calls.
+func (r *Caller) Interrupted(fault nemesis.Installed, o nemesis.Outcome) (nemesis.Installed, nemesis.Outcome) {
+	r.SetIdle(false)
+	if slices.ContainsFunc(o.Targets, func(node string) bool { return o.Processes[node].State != "paused" }) {
+		r.Abandon() // a dead node does not respond
+		r.Running.Wait()
+	}
+	r.checkAim(false)
+	return r.active(fault, o)
+}
+
+// Beside returns a fault that has just been injected, and its outcome, with the calls so far. The injection counts only
+// if a further call succeeds.
+func (r *Caller) Beside(fault nemesis.Installed, o nemesis.Outcome) (nemesis.Installed, nemesis.Outcome) {
+	if o.Result == nemesis.ResultInstalled {
+		r.RequireAnother()
+	}
+	return r.active(fault, o)
+}
+
 // giveUp ends an injection that did not get to its fault. Its calls may have had an effect, so it is not skipped.
 func (r *Caller) giveUp(nodes []string, reason string) (*maintained, nemesis.Outcome) {
+	if nodes == nil {
+		nodes = r.called
+	}
 	return r.active(nil, nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: nodes,
 		Untested: cmp.Or(r.untested(), "ran "+r.Name+" without the fault: "+reason)})
 }
@@ -309,25 +365,20 @@ func (r *Caller) active(fault nemesis.Installed, o nemesis.Outcome) (*maintained
 // maintained is an active fault with maintenance.
 type maintained struct {
 	*Caller
-	fault nemesis.Installed
-	// These are called once, if they are set.
-	beforeHealing, afterHealing func(context.Context)
-	later                       []nemesis.MaintenanceCall // those that returned after the injection
+	fault         nemesis.Installed
+	beforeHealing func(context.Context)     // is called once, if it is set
+	later         []nemesis.MaintenanceCall // those that returned after the injection
 }
 
 // Heal implements Installed. It also waits for the calls in flight, so that none runs into the next fault.
 func (m *maintained) Heal(ctx context.Context) nemesis.Outcome {
-	once := func(step *func(context.Context)) {
-		if do := *step; do != nil {
-			*step = nil
-			do(ctx)
-		}
-	}
 	defer context.AfterFunc(ctx, m.Abandon)()
-	once(&m.beforeHealing)
+	if do := m.beforeHealing; do != nil {
+		m.beforeHealing = nil
+		do(ctx)
+	}
 	o := m.fault.Heal(ctx)
 	if o.Result == nemesis.ResultHealed {
-		once(&m.afterHealing)
 		m.Running.Wait()
 		m.Abandon()
 	}

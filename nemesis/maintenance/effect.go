@@ -35,9 +35,9 @@ var refusal = regexp.MustCompile(`(?i)\b(err|error|fatal|fail(ed|ure)|denied|ref
 // logWrite matches an append to a text log, which a refused request causes too.
 var logWrite = regexp.MustCompile(`^write (.*[^#]\.(log|err|out)|(.*/)?(LOG|logfile|logs/.*))$`)
 
-// prepare is like begin, but first proves that the operation has an effect, unless a recent fault has done so. A
+// Prepare is like Begin, but first proves that the operation has an effect, unless a recent fault has done so. A
 // successful call is no proof: many tools exit with 0 after the server has refused their request.
-func (m *Operation) prepare(ctx context.Context, s *nemesis.Scene) *Caller {
+func (m *Operation) Prepare(ctx context.Context, s *nemesis.Scene) *Caller {
 	r := m.Begin(ctx, s)
 	switch o := r.known(); {
 	case o.proof.found && o.effect != "" && !o.throttled && time.Since(o.probed) > proofLifetime:
@@ -47,7 +47,7 @@ func (m *Operation) prepare(ctx context.Context, s *nemesis.Scene) *Caller {
 	default:
 		return r
 	}
-	r.requireAnother()
+	r.RequireAnother()
 	nemesis.Pause(ctx, CallInterval)
 	if leader, err := nemesis.CurrentLeader(ctx, s.View); err == nil && cluster.TraitsOf(s.Cluster).Leader {
 		s.Leader = leader // the operation may have moved it
@@ -66,9 +66,9 @@ type effectProof struct {
 
 // proveEffect looks for an effect of the operation, and records the result unless all calls were refused.
 func (r *Caller) proveEffect(ctx context.Context) {
-	r.requireAnother()
+	r.RequireAnother()
 	effect := r.probe(ctx, false)
-	if effect == "" && r.accepted() && r.seesDisks() { // it may use the same files as the load
+	if effect == "" && r.accepted() && r.SeesDisks() { // it may use the same files as the load
 		effect = r.probe(ctx, true)
 	}
 	if effect != "" || r.accepted() && ctx.Err() == nil {
@@ -152,7 +152,7 @@ func (p *effectProbe) round(ctx context.Context, node string) (moved bool, err e
 	if p.filesOnly {
 		nemesis.Pause(ctx, CallInterval)
 		defer p.stopClients(ctx)()
-		p.awaitQuietDisk(ctx, node, longestQuiet)
+		p.AwaitQuietDisk(ctx, node, LongestQuiet)
 		wait = effectPoll
 	}
 	activity := p.watchActivity(ctx, node, !p.filesOnly && !p.known().proof.files)
@@ -195,7 +195,8 @@ func (r *Caller) leader(ctx context.Context) string {
 	return ""
 }
 
-func (r *Caller) seesDisks() bool {
+// SeesDisks reports whether coup sees the file operations of the nodes.
+func (r *Caller) SeesDisks() bool {
 	disks, can := r.scene.Cluster.(crashpoint.Cluster)
 	return can && disks.CrashPointsPossible(crashpoint.Write) == nil
 }
@@ -204,7 +205,7 @@ func (r *Caller) seesDisks() bool {
 // node has produced since the previous call.
 func (r *Caller) watchActivity(ctx context.Context, node string, logs bool) func() []string {
 	var counts map[string]int
-	files := r.seesDisks()
+	files := r.SeesDisks()
 	activity := func() (names []string) {
 		if files {
 			report, err := r.scene.Cluster.(crashpoint.Cluster).CrashPoints(ctx, node, crashpoint.Request{Activity: true})
@@ -228,11 +229,8 @@ func (r *Caller) watchActivity(ctx context.Context, node string, logs bool) func
 	return activity
 }
 
-// awaitBackgroundWork waits until the work begins that a call has left behind, or for maxBackgroundWork.
-func (r *Caller) awaitBackgroundWork(ctx context.Context, node string) {
-	if !r.seesDisks() {
-		return
-	}
+// AwaitBackgroundWork waits until the work begins that a call has left behind, or for maxBackgroundWork.
+func (r *Caller) AwaitBackgroundWork(ctx context.Context, node string) {
 	activity, routine, begun := r.watchActivity(ctx, node, false), r.known().routine, time.Now()
 	for time.Since(begun) < maxBackgroundWork && nemesis.Pause(ctx, diskPoll) {
 		if slices.ContainsFunc(activity(), func(name string) bool { return r.idle || !routine[name] }) {
@@ -243,13 +241,21 @@ func (r *Caller) awaitBackgroundWork(ctx context.Context, node string) {
 	r.learn(func(o *operationState) { o.lagKnown = true })
 }
 
-// awaitQuietDisk waits until a node has made no file operation for a time, or for maxBackgroundWork. It returns false
-// at once if coup cannot see them. It counts polls instead of measuring the time, because a stall of the whole machine
-// does not show that the node is done.
-func (r *Caller) awaitQuietDisk(ctx context.Context, node string, quiet time.Duration) bool {
-	if !r.seesDisks() {
-		return false
-	}
+// The range of times for which a disk must be quiet before the background work of an operation counts as done. They
+// exceed the usual pause between two batches, and fall short of the usual period of a sync.
+const ShortestQuiet, LongestQuiet = 15 * time.Millisecond, 35 * time.Millisecond
+
+// BackgroundWork reports whether the operation is known to begin its work well after a call has returned, and whether
+// coup has waited to see that.
+func (r *Caller) BackgroundWork() (late, known bool) {
+	o := r.known()
+	return o.lag > 2*effectPoll, o.lagKnown
+}
+
+// AwaitQuietDisk waits until a node has made no file operation for a time, or for maxBackgroundWork. It needs
+// SeesDisks. It counts polls instead of measuring the time, because a stall of the whole machine does not show that the
+// node is done.
+func (r *Caller) AwaitQuietDisk(ctx context.Context, node string, quiet time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, maxBackgroundWork)
 	defer cancel()
 	for last, waited := -1, time.Duration(0); ; waited += diskPoll {
@@ -264,7 +270,7 @@ func (r *Caller) awaitQuietDisk(ctx context.Context, node string, quiet time.Dur
 			last, waited = count, 0
 		}
 		if err != nil || waited >= quiet || !nemesis.Pause(ctx, diskPoll) {
-			return true
+			return
 		}
 	}
 }

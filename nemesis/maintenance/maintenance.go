@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"coup/cluster"
@@ -35,17 +34,9 @@ type Operation struct {
 	F       history.F // an operation of the workload
 }
 
-// Faults returns the operation's fault for each scenario.
-func (m Operation) Faults() (all []nemesis.Fault) {
-	for _, s := range scenarios {
-		all = append(all, m.fault(s))
-	}
-	return all
-}
-
-func (m Operation) fault(s nemesis.Scenario) nemesis.Fault {
+// Fault fills in f as the operation's fault for a scenario.
+func (m *Operation) Fault(s nemesis.Scenario, f nemesis.Fault) nemesis.Fault {
 	m.Timeout = cmp.Or(m.Timeout, nemesis.CommandTimeout)
-	f := m.in(s)
 	f.Name, f.Maintenance, f.Scenario = s.Of(m.Name), m.Name, s
 	f.Groups, f.Strategy, f.OnRequest = []string{Group, m.Name}, StrategyOf(s), true
 	f.Details, f.Value, f.Instant, f.Preferred, f.RealNodes = "", nemesis.Value{}, false, false, true
@@ -55,7 +46,7 @@ func (m Operation) fault(s nemesis.Scenario) nemesis.Fault {
 	if f.Class != nemesis.ClassOther {
 		f.Takes = nemesis.ClaimEverything
 	}
-	return f.Configured(&m)
+	return f.Configured(m)
 }
 
 // OperationOf returns the operation that a fault performs, or nil.
@@ -72,16 +63,6 @@ func (m *Operation) possible(c cluster.Cluster) error {
 		return nemesis.ToCommand(c)
 	}
 	return nil
-}
-
-// Find returns the fault that a name such as compact+kill describes. It cannot be injected, because only
-// the system knows how to perform the operation.
-func Find(name string) (f nemesis.Fault, found bool) {
-	operation, s, _ := strings.Cut(name, "+")
-	if !slices.Contains(scenarios, nemesis.Scenario(s)) || !nemesis.ValidName.MatchString(operation) {
-		return f, false
-	}
-	return Operation{Name: operation}.fault(nemesis.Scenario(s)), true
 }
 
 // Among returns the names of the operations that the faults perform, in order.

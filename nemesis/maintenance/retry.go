@@ -33,10 +33,9 @@ func (r *Caller) callUndisturbed(node string) error {
 func CallingOnce(f nemesis.Fault, preferred []string) nemesis.Fault {
 	f.Do = func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		r := OperationOf(f).Begin(ctx, s)
-		others := nemesis.Without(r.order, preferred...)
-		r.order = append(nemesis.Without(r.order, others...), others...)
-		nodes, _, ok := r.complete(ctx, 1)
-		if !ok {
+		r.Prefer(preferred, r.order)
+		nodes, _, err := r.Complete(ctx, 1)
+		if err != nil {
 			return r.giveUp(nodes, "")
 		}
 		return r.active(nil, nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: nodes})

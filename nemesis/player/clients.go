@@ -44,6 +44,9 @@ func (p *player) stopClients(ctx context.Context, _ selected) error {
 	if !directs {
 		return errUnstoppable
 	}
+	if notifier, notifies := p.scene.View.(nemesis.WorkloadNotifier); notifies && p.callsWorkload() {
+		notifier.AnnounceStop(ctx) // any other operation should find writes that are as recent as possible
+	}
 	a := p.beginNamed(nemesis.StopClients)
 	restart := clients.StopClients(ctx)
 	if restart == nil {

@@ -135,7 +135,7 @@ func (p *player) situationBefore(steps []script.Step, node string) crashpoint.Si
 		return crashpoint.Reconnected
 	case next == script.Elect || next == script.Transfer:
 		return crashpoint.Electing
-	case next == script.Maintain:
+	case next == script.Call, next == script.BeginCall, slices.Contains(script.Repetitions, next):
 		return crashpoint.Maintaining
 	}
 	return crashpoint.Serving

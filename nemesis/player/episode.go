@@ -91,7 +91,7 @@ func ScriptsOn(c cluster.Cluster, faults, own []nemesis.Fault, restricted bool, 
 	prepared := slices.Clone(faults)
 	for i, f := range faults {
 		prepared[i] = playing(f, func(sp *scriptPlayer) {
-			sp.maintenance = own
+			sp.own = own
 			if !sp.generates {
 				return
 			}

@@ -35,9 +35,9 @@ var errCutShort = errors.New("it was cut short")
 
 // playOptions holds what a run adds to the scripts that it plays. The zero value is valid.
 type playOptions struct {
-	maintenance []nemesis.Fault      // the system's own faults, which know how to perform its maintenance
-	coverage    *crashpoint.Coverage // of the run
-	failover    time.Duration        // as measured
+	own      []nemesis.Fault      // the system's own faults, which know how to perform its maintenance
+	coverage *crashpoint.Coverage // of the run
+	failover time.Duration        // as measured
 }
 
 // A player is an active script. It takes the steps one after another, and records and proves each of their actions.
@@ -72,7 +72,7 @@ type player struct {
 	members                 playerMembers
 	processes               map[string]*playerProcess
 	breakages               []*breakage // those that have not been repaired
-	calls                   []*maintenanceCalls
+	maintenance             playerMaintenance
 	resumeClients           func()        // nil unless the clients are stopped
 	flooded                 int           // the writes that the latest flood got accepted
 	leader                  string        // the latest that was seen

@@ -100,7 +100,7 @@ func (p *player) checkTestable() error {
 		return errors.New("a clock or a disk is faulty, so the cluster need not make progress")
 	case p.isHolding():
 		return errors.New("messages are held, so the cluster need not make progress")
-	case slices.ContainsFunc(p.calls, func(m *maintenanceCalls) bool { return !m.stopped }):
+	case slices.ContainsFunc(p.maintenance.actions, func(m *maintenanceCalls) bool { return !m.stopped }):
 		return errors.New("maintenance is running, so the cluster need not make progress")
 	case 2*len(voters) <= len(p.nodes):
 		return errors.New("no majority was connected and cleanly apart from the other running nodes")

@@ -14,6 +14,7 @@ import (
 	"coup/cluster"
 	"coup/nemesis"
 	"coup/nemesis/liveness"
+	"coup/nemesis/maintenance"
 	"coup/nemesis/primitive"
 	"coup/nemesis/script"
 )
@@ -36,6 +37,8 @@ type Scripted struct {
 	Cast  map[string][]string // the nodes for some names, whatever their steps select
 	Traps []cluster.Trap      // for the step hold
 	First []script.Step       // generated steps that precede those of inject
+	// Caller makes the calls of the steps that perform maintenance. The fault must record them.
+	Caller *maintenance.Caller
 	// More, if not nil, generates further steps whenever those of held have run out.
 	More func(ctx context.Context) []script.Step
 }
@@ -90,11 +93,12 @@ func (sc Scripted) install(ctx context.Context, s *nemesis.Scene, name string) (
 	f.By = nemesis.Executor{Cluster: s.Cluster}
 	f.player = newBuiltInPlayer(ctx, s, script.Script{Steps: parts[0]}.Has(script.RequireCatchUp))
 	f.player.network.aim = sc.Traps
+	f.player.maintenance.shared = sc.Caller
 	defer context.AfterFunc(ctx, f.player.stop)()
 	complete, err := f.takeAll(ctx, append(sc.First, parts[0]...))
 	f.player.startClients()
 	done := func(a *nemesis.ScriptAction) bool {
-		return a.Install.Result != nemesis.ResultSkipped || a.Install.Links != nil
+		return a.Install.Result != nemesis.ResultSkipped && a.Name != nemesis.StopClients || a.Install.Links != nil
 	}
 	if f.player.proofs.Wait(); !slices.ContainsFunc(f.player.actions, done) || errors.Is(err, primitive.ErrNoTraffic) {
 		if f.last = nil; f.Heal(ctx).Result == nemesis.ResultHealed {
@@ -155,8 +159,16 @@ func (f *scriptedFault) take(ctx context.Context, step script.Step) error {
 	return p.take(ctx, len(p.script.Steps)-1)
 }
 
-// courtesies are the waits that only give nodes some time.
-var courtesies = []script.Form{script.AwaitCatchUp, script.AwaitTimeout, script.AwaitResponse}
+// isCourtesy reports whether a step only gives nodes some time, or makes the fault likelier to hit.
+func (f *scriptedFault) isCourtesy(step script.Step) bool {
+	switch step.Form {
+	case script.AwaitCatchUp, script.AwaitTimeout, script.AwaitResponse, script.WaitForQuiet:
+		return true
+	case script.Call, script.StopClients:
+		return f.Caller != nil && step.Name == ""
+	}
+	return false
+}
 
 // takeAll plays steps until one fails that the others depend on. It returns an error if that was to change the cluster.
 func (f *scriptedFault) takeAll(ctx context.Context, steps []script.Step) (complete bool, _ error) {
@@ -165,7 +177,7 @@ func (f *scriptedFault) takeAll(ctx context.Context, steps []script.Step) (compl
 		if errors.Is(err, liveness.ErrMissed) { // the run has recorded the outage
 			return false, nil
 		}
-		if err == nil || slices.Contains(courtesies, step.Form) {
+		if err == nil || f.isCourtesy(step) {
 			continue
 		}
 		f.player.noteOmission(step, err)
@@ -269,8 +281,14 @@ func (f *scriptedFault) Heal(ctx context.Context) nemesis.Outcome {
 	notes := f.takeNotes()
 	ordered, cancel := f.By.Healing(ctx)
 	defer cancel()
+	if f.Caller != nil { // a call may take longer than any healing
+		ordered = ctx
+	}
 	defer context.AfterFunc(ordered, p.stop)()
-	_, _ = f.takeAll(ordered, f.last) // the player undoes whatever these leave
+	if complete, _ := f.takeAll(ordered, f.last); !complete && f.Caller != nil { // the player undoes what these leave
+		p.stopRepetitions()
+		f.Caller.RequireAnother()
+	}
 	f.last = nil
 	o := p.Heal(ctx)
 	o.Parts, o.Combination = o.Combination.Actions, nil

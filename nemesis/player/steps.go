@@ -61,7 +61,14 @@ var handlers = map[script.Form]handler{
 	script.Release:       {(*player).release, true, nil},
 
 	script.Maintain:        {(*player).maintain, true, []nemesis.Ability{nemesis.ToWait}},
+	script.MaintainEvery:   {(*player).maintainEvery, true, []nemesis.Ability{nemesis.ToWait}},
+	script.Queue:           {(*player).queueCalls, true, []nemesis.Ability{nemesis.ToWait}},
 	script.StopMaintenance: {(*player).stopMaintenance, false, nil},
+	script.Call:            {(*player).call, true, []nemesis.Ability{nemesis.ToWait}},
+	script.BeginCall:       {(*player).beginCall, true, []nemesis.Ability{nemesis.ToWait}},
+	script.WaitInCall:      {(*player).waitInCall, false, nil},
+	script.WaitForWork:     {(*player).waitForWork, false, nil},
+	script.WaitForQuiet:    {(*player).waitForQuiet, false, nil},
 
 	script.Wait:           {(*player).wait, false, nil},
 	script.WaitBetween:    {(*player).wait, false, nil}, // see player.drawn

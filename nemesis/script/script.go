@@ -35,7 +35,7 @@ type Step struct {
 	Time   time.Duration // how long to wait or to stall; for At, since the start of the script
 	Latest time.Duration // the end of a range that begins with Time
 	Within time.Duration // the limit of a wait for an event; 0 leaves it to the player
-	Count  int           // of writes or snapshots
+	Count  int           // of writes or snapshots, or a percentage
 	Load   string        // one of Loads
 
 	Offset time.Duration // of a clock, or the delay of each fsync
@@ -95,7 +95,14 @@ const (
 	Release       Form = "release"
 
 	Maintain        Form = "run OPERATION on NODE"
+	MaintainEvery   Form = "run OPERATION on NODES every TIME"
+	Queue           Form = "queue OPERATION on NODE"
 	StopMaintenance Form = "stop maintenance"
+	Call            Form = "call OPERATION on NODES"
+	BeginCall       Form = "begin OPERATION on NODES"
+	WaitInCall      Form = "wait for COUNT percent of the call"
+	WaitForWork     Form = "wait for background work"
+	WaitForQuiet    Form = "wait for TIME of quiet disk"
 
 	Wait           Form = "wait TIME"
 	WaitBetween    Form = "wait TIME to LATEST"
@@ -117,14 +124,16 @@ const (
 var Forms = []Form{Choose, Isolate, Partition, Cut, Drop, DropTo, Separate, Elect, HealAll, Heal, StopClients,
 	StartClients, SetLoad, Flood, Fill, WriteLarge, Crash, Start, Pause, Resume, CrashAt, CrashAgain, CrashSynced, StallAt,
 	ShiftClock, ScaleClock, SlowSyncs, Repair, Remove, Add, Transfer, Hold, HoldTransfer, LoseResponses, Release, Maintain,
-	StopMaintenance, Wait, WaitBetween, At, AwaitLeader, AwaitLeads, AwaitCatchUp, AwaitTimeout, AwaitResponse,
-	AwaitSnapshots, AwaitWrites, AwaitHit, RequireWrite, RequireCatchUp}
+	MaintainEvery, Queue, StopMaintenance, Call, BeginCall, WaitInCall, WaitForWork, WaitForQuiet, Wait, WaitBetween, At,
+	AwaitLeader, AwaitLeads, AwaitCatchUp, AwaitTimeout, AwaitResponse, AwaitSnapshots, AwaitWrites, AwaitHit,
+	RequireWrite, RequireCatchUp}
 
-// The forms that cut links, those that kill nodes, and those that Repair undoes.
+// The forms that cut links, those that kill nodes, those that Repair undoes, and those that StopMaintenance ends.
 var (
-	Partitions = []Form{Isolate, Partition, Cut, Drop, DropTo, Separate, Elect}
-	Crashes    = []Form{Crash, CrashAt, CrashSynced}
-	Breakages  = []Form{ShiftClock, ScaleClock, SlowSyncs}
+	Partitions  = []Form{Isolate, Partition, Cut, Drop, DropTo, Separate, Elect}
+	Crashes     = []Form{Crash, CrashAt, CrashSynced}
+	Breakages   = []Form{ShiftClock, ScaleClock, SlowSyncs}
+	Repetitions = []Form{Maintain, MaintainEvery, Queue}
 )
 
 // Loads lists the values of [Step.Load].

@@ -177,7 +177,7 @@ var undoing = []struct {
 	{script.Crashes, []script.Form{script.Start}, script.Step{Form: script.Start, Nodes: allNodes}},
 	{script.Breakages, []script.Form{script.Repair}, script.Step{Form: script.Repair, Nodes: allNodes}},
 	{[]script.Form{script.Hold, script.LoseResponses}, []script.Form{script.Release}, script.Step{Form: script.Release}},
-	{[]script.Form{script.Maintain}, []script.Form{script.StopMaintenance}, script.Step{Form: script.StopMaintenance}},
+	{script.Repetitions, []script.Form{script.StopMaintenance}, script.Step{Form: script.StopMaintenance}},
 	{[]script.Form{script.Remove}, []script.Form{script.Add}, script.Step{Form: script.Add}},
 	{[]script.Form{script.StopClients}, []script.Form{script.StartClients}, script.Step{Form: script.StartClients}},
 	{[]script.Form{script.SetLoad}, nil, script.Step{Form: script.SetLoad, Load: string(strategy.Steady)}},

@@ -12,6 +12,7 @@ import (
 	"coup/internal/judge/failure"
 	"coup/internal/run/runner"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
 	"coup/nemesis/maintenance"
 	"coup/nemesis/primitive"
 	"coup/systems"
@@ -21,8 +22,8 @@ import (
 
 func withMaintenance() runner.Setup {
 	return runner.Setup{Options: runner.Defaults(), System: inprocess.NewRegisters(), Faults: slices.Concat(
-		[]nemesis.Fault{primitive.KillLeader}, maintenance.Operation{Name: "compact"}.Faults(),
-		maintenance.Operation{Name: "backup"}.Faults())}
+		[]nemesis.Fault{primitive.KillLeader}, catalogue.MaintenanceFaults(maintenance.Operation{Name: "compact"}),
+		catalogue.MaintenanceFaults(maintenance.Operation{Name: "backup"}))}
 }
 
 func TestAnOperationIsAvoidedAfterItFailsInTwoScenarios(t *testing.T) {
@@ -101,7 +102,7 @@ func TestAnOptionalOperationAccountsForItsFailures(t *testing.T) {
 
 // Catches a search that never concentrates on maintenance, and one that passes on the strength of such clusters.
 func TestSomeClustersConcentrateOnMaintenance(t *testing.T) {
-	w := &world{bugs: []bug{partition}, own: maintenance.Operation{Name: "compact"}.Faults()}
+	w := &world{bugs: []bug{partition}, own: catalogue.MaintenanceFaults(maintenance.Operation{Name: "compact"})}
 	r := w.search(t, t.Context(), faults)
 	var inMaintenance time.Duration
 	for i, c := range r.Clusters {
@@ -130,7 +131,7 @@ func TestAnAnomalyOfSQLIsToleratedAtOnce(t *testing.T) {
 func TestAClusterThatOmitsAnOperationByChanceCountsForNoPass(t *testing.T) {
 	w := &world{bugs: []bug{partition}}
 	for _, name := range []string{"a", "b", "c", "d", "e", "f"} {
-		w.own = append(w.own, maintenance.Operation{Name: name}.Faults()...)
+		w.own = append(w.own, catalogue.MaintenanceFaults(maintenance.Operation{Name: name})...)
 	}
 	partial := 0
 	for i, c := range w.search(t, t.Context(), faults).Clusters {

@@ -163,8 +163,8 @@ func TestAScriptNeedsTheOperationThatItNames(t *testing.T) {
 	_, err := Make(r)
 	require.ErrorContains(t, err, `no maintenance operation "compcat": it declares none`)
 
-	r.System.(*systems.Server).CustomFaults = maintenance.Operation{Name: "compact", F: "compact",
-		Workloads: []string{"registers"}}.Faults()
+	r.System.(*systems.Server).CustomFaults = catalogue.MaintenanceFaults(maintenance.Operation{Name: "compact",
+		F: "compact", Workloads: []string{"registers"}})
 	_, err = Make(r)
 	require.ErrorContains(t, err, `no maintenance operation "compcat": use compact`)
 

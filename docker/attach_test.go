@@ -43,9 +43,7 @@ type containerFixture struct {
 
 func newContainerFixture(t *testing.T) containerFixture {
 	engine := needDocker(t)
-	program, err := os.ReadFile(built.node)
-	require.NoError(t, err)
-	made := image{name: "others", program: program, architecture: runtime.GOARCH,
+	made := image{name: "others", program: built.node, architecture: runtime.GOARCH,
 		command: []string{"/shop", "--listen-http", ":8080", "--data", "/data"}}
 	tag, err := made.ensure(t.Context(), engine, func(string, ...any) {})
 	require.NoError(t, err)

@@ -82,9 +82,7 @@ func (s plainImage) Process(cluster.Launch) (cluster.Process, error) {
 // Catches a missing fsync that passes because the image has no volume, and a terminal that containers do not get.
 func TestAnImageWithoutAVolumeLosesPowerInDocker(t *testing.T) {
 	engine := needDocker(t)
-	program, err := os.ReadFile(built.node)
-	require.NoError(t, err)
-	made := image{name: "plain", program: program, architecture: runtime.GOARCH, command: []string{"/plain"}}
+	made := image{name: "plain", program: built.node, architecture: runtime.GOARCH, command: []string{"/plain"}}
 	tag, err := made.ensure(t.Context(), engine, func(string, ...any) {})
 	require.NoError(t, err)
 	t.Cleanup(func() { _, _ = engine.ImageRemove(context.Background(), tag, client.ImageRemoveOptions{}) })

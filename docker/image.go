@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -25,7 +26,7 @@ import (
 // save`, which daemons load without a builder. The same content always gets the same ID.
 type image struct {
 	name         string   // the tag is coup/<name>:<hash of the content>
-	program      []byte   // an executable for the Docker host
+	program      string   // the path of an executable for the Docker host
 	architecture string   // its architecture, as a GOARCH value
 	command      []string // the entry point; the first word is the program's path in the image
 }
@@ -63,11 +64,16 @@ var agentCommand = []string{"/coup", agent.Command}
 
 // ensure loads the image unless the daemon already has it, and returns its tag.
 func (i image) ensure(ctx context.Context, c *client.Client, progress func(string, ...any)) (string, error) {
-	tag := i.tag()
-	_, err := c.ImageInspect(ctx, tag)
+	program, err := i.open()
+	if err != nil {
+		return "", err
+	}
+	defer program.Close()
+	tag := program.tag()
+	_, err = c.ImageInspect(ctx, tag)
 	if errdefs.IsNotFound(err) {
 		progress("loading the image %s", tag)
-		err = i.load(ctx, c, tag)
+		err = program.load(ctx, c)
 	}
 	if err != nil {
 		return "", err
@@ -76,11 +82,33 @@ func (i image) ensure(ctx context.Context, c *client.Client, progress func(strin
 	return tag, nil
 }
 
-func (i image) load(ctx context.Context, c *client.Client, tag string) error {
-	archive, err := i.archive(tag)
+// An openImage is an image whose program has been opened, so that a rebuild of that program does not change it. It is
+// streamed, because every cluster would otherwise hold several copies of coup's binary in memory.
+type openImage struct {
+	image
+	*os.File
+	size   int64
+	digest digest.Digest // of the program
+}
+
+func (i image) open() (*openImage, error) {
+	program, err := os.Open(i.program)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	digester := digest.Canonical.Digester()
+	size, err := io.Copy(digester.Hash(), program)
+	if err != nil {
+		return nil, errors.Join(err, program.Close())
+	}
+	return &openImage{image: i, File: program, size: size, digest: digester.Digest()}, nil
+}
+
+func (i *openImage) load(ctx context.Context, c *client.Client) error {
+	tag := i.tag()
+	archive, sink := io.Pipe()
+	defer archive.Close()
+	go func() { sink.CloseWithError(i.writeArchive(sink)) }()
 	loaded, err := c.ImageLoad(ctx, archive, client.ImageLoadWithQuiet(true))
 	if err != nil {
 		return fmt.Errorf("docker: load %s: %w", tag, err)
@@ -99,41 +127,69 @@ func (i image) load(ctx context.Context, c *client.Client, tag string) error {
 }
 
 // tag returns a tag derived from the image's content.
-func (i image) tag() string {
-	hash := sha256.New()
-	fmt.Fprintf(hash, "%q %s\n", i.command, i.architecture)
-	hash.Write(i.program)
-	return fmt.Sprintf("coup/%s:%x", i.name, hash.Sum(nil)[:8])
+func (i *openImage) tag() string {
+	hash := sha256.Sum256(fmt.Appendf(nil, "%q %s %s", i.command, i.architecture, i.digest))
+	return fmt.Sprintf("coup/%s:%x", i.name, hash[:8])
 }
 
-// archive returns the image, with the given tag, in the input format of `docker load`.
-func (i image) archive(tag string) (io.Reader, error) {
-	layer, err := pack(file{strings.TrimPrefix(i.command[0], "/"), 0o755, i.program})
-	if err != nil {
-		return nil, err
+// writeLayer writes the tar archive that holds the program.
+func (i *openImage) writeLayer(to io.Writer) error {
+	w := tar.NewWriter(to)
+	name := strings.TrimPrefix(i.command[0], "/")
+	if err := w.WriteHeader(&tar.Header{Name: name, Mode: 0o755, Size: i.size}); err != nil {
+		return err
+	}
+	if _, err := io.Copy(w, io.NewSectionReader(i.File, 0, i.size)); err != nil {
+		return err
+	}
+	return w.Close()
+}
+
+// A byteCount is a Writer that counts.
+type byteCount int64
+
+func (n *byteCount) Write(p []byte) (int, error) {
+	*n += byteCount(len(p))
+	return len(p), nil
+}
+
+// writeArchive writes the image in the input format of `docker load`.
+func (i *openImage) writeArchive(to io.Writer) error {
+	layer := digest.Canonical.Digester()
+	var layerSize byteCount
+	if err := i.writeLayer(io.MultiWriter(layer.Hash(), &layerSize)); err != nil {
+		return err
 	}
 	config, err := json.Marshal(oci.Image{
 		OS: "linux", Architecture: i.architecture,
 		Config: oci.ImageConfig{Entrypoint: i.command, Labels: map[string]string{
-			labelImage: i.name, labelProgram: digest.FromBytes(i.program).Encoded()}},
-		RootFS:  oci.RootFS{Type: "layers", DiffIDs: []digest.Digest{digest.FromBytes(layer)}},
+			labelImage: i.name, labelProgram: i.digest.Encoded()}},
+		RootFS:  oci.RootFS{Type: "layers", DiffIDs: []digest.Digest{layer.Digest()}},
 		History: []oci.History{{CreatedBy: "coup"}},
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	configName := digest.FromBytes(config).Encoded() + ".json"
 	manifest, err := json.Marshal([]struct {
 		Config   string
 		RepoTags []string
 		Layers   []string
-	}{{configName, []string{tag}, []string{"layer.tar"}}})
+	}{{configName, []string{i.tag()}, []string{"layer.tar"}}})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	all, err := pack(file{"manifest.json", 0o644, manifest}, file{configName, 0o644, config},
-		file{"layer.tar", 0o644, layer})
-	return bytes.NewReader(all), err
+	w := tar.NewWriter(to)
+	if err := writeFiles(w, file{"manifest.json", 0o644, manifest}, file{configName, 0o644, config}); err != nil {
+		return err
+	}
+	if err := w.WriteHeader(&tar.Header{Name: "layer.tar", Mode: 0o644, Size: int64(layerSize)}); err != nil {
+		return err
+	}
+	if err := i.writeLayer(w); err != nil {
+		return err
+	}
+	return w.Close()
 }
 
 // A file is an entry of a tar archive. A name that ends in a slash denotes a directory.
@@ -146,17 +202,24 @@ type file struct {
 func pack(files ...file) ([]byte, error) {
 	var packed bytes.Buffer
 	w := tar.NewWriter(&packed)
-	for _, f := range files {
-		// The writer infers the entry's type from its name.
-		if err := w.WriteHeader(&tar.Header{Name: f.name, Mode: f.mode, Size: int64(len(f.content))}); err != nil {
-			return nil, err
-		}
-		if _, err := w.Write(f.content); err != nil {
-			return nil, err
-		}
+	if err := writeFiles(w, files...); err != nil {
+		return nil, err
 	}
 	err := w.Close() // writes the end of the archive
 	return packed.Bytes(), err
+}
+
+func writeFiles(w *tar.Writer, files ...file) error {
+	for _, f := range files {
+		// The writer infers the entry's type from its name.
+		if err := w.WriteHeader(&tar.Header{Name: f.name, Mode: f.mode, Size: int64(len(f.content))}); err != nil {
+			return err
+		}
+		if _, err := w.Write(f.content); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // RemoveImages removes any images built from these binaries, and coup's untagged images. It keeps images that a
@@ -177,7 +240,12 @@ func RemoveImages(ctx context.Context, binaries ...string) error {
 			if err != nil {
 				return err
 			}
-			tags = append(tags, i.tag())
+			program, err := i.open()
+			if err != nil {
+				return err
+			}
+			tags = append(tags, program.tag())
+			_ = program.Close() // it was only read
 		}
 	}
 	_, err = removeImages(ctx, c, false, func(names []string) bool {

@@ -3,6 +3,8 @@ package docker
 import (
 	"context"
 	"crypto/rand"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -30,7 +32,9 @@ func TestOldImagesAreFoundInDocker(t *testing.T) {
 	program := "test" + strings.ToLower(rand.Text())
 	var tags []string
 	for _, build := range []byte{0, 1, 2, 3, 4, 0} { // the first one is used again
-		i := image{name: program, program: []byte{build}, architecture: "amd64", command: []string{"/" + program}}
+		path := filepath.Join(t.TempDir(), program)
+		require.NoError(t, os.WriteFile(path, []byte{build}, 0o600))
+		i := image{name: program, program: path, architecture: "amd64", command: []string{"/" + program}}
 		tag, err := i.ensure(ctx, c, t.Logf)
 		require.NoError(t, err)
 		t.Cleanup(func() { _, _ = c.ImageRemove(ctx, tag, client.ImageRemoveOptions{}) })

@@ -1,10 +1,11 @@
 package docker
 
 import (
-	"bytes"
 	"context"
 	"debug/elf"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"runtime"
 	"strings"
@@ -31,43 +32,34 @@ func architectureOf(ctx context.Context, c *client.Client) (string, error) {
 	return v.Arch, nil
 }
 
-// programFor reads an executable that runs in an image FROM scratch on the given architecture. That is binary itself if
-// possible and otherwise, as on macOS, the cross-compiled file BINARY-linux-ARCH.
-func programFor(binary, architecture string) ([]byte, error) {
+// programFor returns the path of an executable that runs in an image FROM scratch on the given architecture. That is
+// binary itself if possible and otherwise, as on macOS, the cross-compiled file BINARY-linux-ARCH.
+func programFor(binary, architecture string) (string, error) {
 	beside := strings.TrimSuffix(binary, ".exe") + "-linux-" + architecture
-	content, err := os.ReadFile(binary)
-	if err != nil {
-		return nil, err
+	refused := static(binary, architecture)
+	if _, unreadable := errors.AsType[*fs.PathError](refused); refused == nil || unreadable {
+		return binary, refused
 	}
-	refused := static(content, architecture)
-	if refused == nil {
-		return content, nil
+	switch err := static(beside, architecture); {
+	case errors.Is(err, fs.ErrNotExist):
+		return "", fmt.Errorf("docker: %s %w, and there is no %s", binary, refused, beside)
+	case err != nil:
+		return "", fmt.Errorf("docker: %s %w", beside, err)
 	}
-	content, err = os.ReadFile(beside)
-	if os.IsNotExist(err) {
-		return nil, fmt.Errorf("docker: %s %w, and there is no %s", binary, refused, beside)
-	}
-	if err == nil {
-		err = static(content, architecture)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("docker: %s %w", beside, err)
-	}
-	return content, nil
+	return beside, nil
 }
 
 // Runs returns an error if a program would not run in an image FROM scratch on this machine's architecture.
-func Runs(program string) error {
-	content, err := os.ReadFile(program)
+func Runs(program string) error { return static(program, runtime.GOARCH) }
+
+// static returns an error unless a file is a statically linked ELF executable for the given architecture.
+func static(path, architecture string) error {
+	program, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	return static(content, runtime.GOARCH)
-}
-
-// static returns an error unless program is a statically linked ELF executable for the given architecture.
-func static(program []byte, architecture string) error {
-	binary, err := elf.NewFile(bytes.NewReader(program))
+	defer program.Close()
+	binary, err := elf.NewFile(program)
 	if err != nil {
 		return fmt.Errorf("is not a Linux binary, which containers need; --env netns runs scripts, too: %w", err)
 	}

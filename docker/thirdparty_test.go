@@ -46,9 +46,7 @@ func (s imageSoftware) Process(l cluster.Launch) (cluster.Process, error) {
 // loses the data, the port or a cut.
 func TestFilesEnvironmentAndImagesInDocker(t *testing.T) {
 	engine := needDocker(t)
-	program, err := os.ReadFile(built.node)
-	require.NoError(t, err)
-	made := image{name: "shop", program: program, architecture: runtime.GOARCH, command: []string{"/shop"}}
+	made := image{name: "shop", program: built.node, architecture: runtime.GOARCH, command: []string{"/shop"}}
 	tag, err := made.ensure(t.Context(), engine, func(string, ...any) {})
 	require.NoError(t, err)
 	defer func() { _, _ = engine.ImageRemove(t.Context(), tag, client.ImageRemoveOptions{}) }()

@@ -44,12 +44,9 @@ func inProgress(e *record.Evidence, op *history.Op) record.Span {
 // internalErrors reports the errors that their protocol calls internal, unless they have an excuse.
 func (a *availability) internalErrors() {
 	var errors startup.Tally
-	count, internal := 0, map[string]bool{} // by text, since few are distinct
+	count := 0
 	check := func(op *history.Op) {
-		if _, known := internal[op.Error]; !known {
-			internal[op.Error] = requests.IsInternal(op.Error)
-		}
-		if !internal[op.Error] {
+		if !requests.IsInternal(op.Error) {
 			return
 		}
 		if x, excused := a.excuses.InternalError(op, inProgress(&a.evidence, op), a.options.ExpectedErrors); excused {

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"coup/history"
 	"coup/workload/wire"
@@ -95,8 +96,28 @@ func ReportsLoad(text string) bool { return rateLimit.MatchString(text) || overl
 // IsInternal reports whether the text of an error shows that its protocol calls it internal, that data is damaged, or
 // that the handler of the request has crashed.
 func IsInternal(text string) bool {
-	return internalError.MatchString(text) || damage.MatchString(text) || crashedHandler.MatchString(text)
+	classified.Lock()
+	defer classified.Unlock()
+	internal, known := classified.internal[text]
+	if known {
+		return internal
+	}
+	if len(classified.internal) == maxClassified {
+		clear(classified.internal)
+	}
+	internal = internalError.MatchString(text) || damage.MatchString(text) || crashedHandler.MatchString(text)
+	classified.internal[text] = internal
+	return internal
 }
+
+// classified holds recent results of IsInternal. A match takes up to a millisecond, and a run checks its whole record
+// every few seconds.
+var classified = struct {
+	sync.Mutex
+	internal map[string]bool
+}{internal: map[string]bool{}}
+
+const maxClassified = 4096
 
 // OnlyReportsDamage reports whether an error is internal only because it says that data is damaged.
 func OnlyReportsDamage(text string) bool {

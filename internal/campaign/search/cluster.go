@@ -10,7 +10,6 @@ import (
 	"coup/checker/record"
 	"coup/cluster"
 	"coup/cluster/outside"
-	"coup/history"
 	"coup/internal/judge/clusters"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
@@ -81,7 +80,7 @@ func (g *searching) cluster(a *attempt) (Cluster, error) {
 		watch.Failure(f)
 	}
 	if c.Smaller && c.Dir != "" && c.Report.Verdict != record.Pass {
-		c.noteLastSuccesses()
+		c.noteSizeEvidence()
 	}
 	return c, err
 }
@@ -122,18 +121,6 @@ func watchLeftovers(s *runner.Setup, traced []outside.Write) func() []outside.Wr
 			all = append(all, writes...)
 		}
 		return slices.DeleteFunc(all, func(w outside.Write) bool { return !w.Shared || w.Gone && !w.IsState() })
-	}
-}
-
-// noteLastSuccesses sets LastRead and LastChange. Without a history they stay 0, which explains no outage.
-func (c *Cluster) noteLastSuccesses() {
-	stored, _ := rundir.Read(c.Dir)
-	for _, op := range stored.Ops {
-		if op.Outcome == history.OK && op.F.Changes() {
-			c.LastChange = op.Invoke
-		} else if op.Outcome == history.OK {
-			c.LastRead = op.Invoke
-		}
 	}
 }
 

@@ -52,6 +52,8 @@ type Facts struct {
 	// LastRead and LastChange are when the last successful operations were invoked, if a smaller cluster has failed.
 	LastRead   time.Duration `json:"last_read_ns,omitempty"`
 	LastChange time.Duration `json:"last_change_ns,omitempty"`
+	// Tolerant means that such a cluster has acknowledged a write without one of its nodes.
+	Tolerant bool `json:"tolerant,omitempty"`
 }
 
 // A Cluster is a cluster that has ended.

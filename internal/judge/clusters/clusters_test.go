@@ -59,6 +59,30 @@ func TestOnlyEvidenceDismissesAFailure(t *testing.T) {
 	}
 }
 
+// Catches a rare hang that ends as inconclusive because no replay repeats it, and a system that is accused of an outage
+// which its size or the machine may have caused.
+func TestTheOutageOfASmallerClusterCountsIfItHasToleratedALoss(t *testing.T) {
+	outage := record.Reason{Verdict: record.Unavailable, Checker: checker.NameAvailability,
+		Anomaly: &record.Anomaly{Kind: record.AnomalyOutage}}
+	unfinished := record.Reason{Verdict: record.Unavailable, Checker: checker.NameAvailability,
+		Anomaly: &record.Anomaly{Kind: record.AnomalyUnfinishedChange}}
+	for name, c := range map[string]struct {
+		facts   Facts
+		reasons []record.Reason
+		want    Standing
+	}{
+		"it has":                {Facts{Tolerant: true}, []record.Reason{outage}, Counts},
+		"it has not":            {Facts{}, []record.Reason{outage}, Open},
+		"on a busy machine":     {Facts{Tolerant: true, Starved: true}, []record.Reason{outage}, Open},
+		"with a refused write":  {Facts{Tolerant: true, Outside: []string{"/var/lib"}}, []record.Reason{outage}, Open},
+		"no node to move it to": {Facts{Tolerant: true}, []record.Reason{outage, unfinished}, Open},
+	} {
+		c.facts.Number, c.facts.Role, c.facts.Smaller = 2, Additional, true
+		r := Run{Workers: 1, Clusters: []Cluster{ending(Facts{Number: 1}), ending(c.facts, c.reasons...)}}
+		require.Equal(t, c.want, r.Rule(r.Clusters[1]).Standing, name)
+	}
+}
+
 func TestAKnownFailureDoesNotExcuseADoubtBesideIt(t *testing.T) {
 	known := ending(Facts{Number: 1}, record.Reason{Verdict: record.Violation})
 	known.Report.DistinctFailures = []checker.Failure{{Known: "link"}}

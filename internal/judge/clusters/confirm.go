@@ -82,7 +82,7 @@ func (r Run) doubt(c Cluster) string {
 		return ""
 	case len(c.Outside) > 0:
 		return outside.Describe(c.Outside)
-	case c.Smaller && (!violated || c.neverServed()):
+	case c.Smaller && (!violated && !c.hasOutageDespiteQuorum() || c.neverServed()):
 		return "it had only " + format.Of(c.Nodes, "node")
 	case c.Starved && !violated && slow:
 		return "the machine was overloaded"
@@ -90,6 +90,19 @@ func (r Run) doubt(c Cluster) string {
 		return "its nodes were starved of CPU"
 	}
 	return ""
+}
+
+// hasOutageDespiteQuorum reports whether only outages went wrong, in a cluster that has shown that it can spare a node.
+// A membership change may still need more nodes, to keep a number of replicas.
+func (c Cluster) hasOutageDespiteQuorum() bool {
+	outages := []record.AnomalyKind{record.AnomalyOutage, record.AnomalyNodeOutage, record.AnomalyNotSettled}
+	isOther := func(r record.Reason) bool {
+		if r.Anomaly == nil {
+			return !c.mayLackQuorum(r)
+		}
+		return !slices.Contains(outages, r.Anomaly.Kind)
+	}
+	return c.Tolerant && c.Report.Verdict == record.Unavailable && !slices.ContainsFunc(c.adverse(), isOther)
 }
 
 func followsStarvation(r record.Reason) bool { return r.Doubt == doubt.Starved }

@@ -89,6 +89,7 @@ type episode struct {
 	entries []entry
 	events  []event
 	names   int
+	load    string // of the clients, except in a burst or a focus
 
 	removed string      // the name of the member that it removes; empty if there is none
 	slowed  string      // the name of the node whose disk it slows; empty if there is none
@@ -120,12 +121,22 @@ func (e *episode) chooseVictim() {
 // chooseLoad lets clients work lightly in most episodes, so that the CPUs suffice for more of them. The faults that
 // need writes ask for a burst.
 func (e *episode) chooseLoad() {
-	switch roll := e.IntN(100); {
-	case roll < 30:
-		e.setLoad(0, "burst")
-	case roll < 85:
-		e.setLoad(0, "lull")
+	e.load = "lull"
+	if e.chance(30) {
+		e.load = "steady"
 	}
+	e.setLoad(0, e.load)
+	if e.chance(40) {
+		e.burst(e.between(0, e.length))
+	}
+}
+
+// burst lets the clients send some dozens or hundreds of writes, which other faults may meet in flight.
+func (e *episode) burst(at time.Duration) {
+	end := at + e.time(50*time.Millisecond, 750*time.Millisecond)
+	e.setLoad(at, "burst")
+	e.setLoad(end, e.load)
+	e.announce(at, victim)
 }
 
 // chooseKinds omits a random part of the kinds, because one can hide what another does: a restart repairs what is wrong
@@ -253,6 +264,9 @@ func (e *episode) body() (steps []script.Step) {
 	var previous time.Duration
 	state := map[string]script.Step{"load": {Form: script.SetLoad, Load: "steady"}}
 	for _, entry := range e.entries {
+		if entry.Form == script.AwaitCatchUp && state["membership of "+entry.Nodes[0]].Form == script.Remove {
+			continue // it gets no entries
+		}
 		if subject := subjectOf(entry.Step); subject != "" {
 			if latest := state[subject]; latest.String() == entry.String() { // overlapping faults have the same step
 				continue
@@ -275,6 +289,8 @@ func subjectOf(s script.Step) string {
 		return "links of " + s.Nodes[0]
 	case script.Crash, script.Start, script.Pause, script.Resume:
 		return "process of " + s.Nodes[0]
+	case script.Remove, script.Add:
+		return "membership of " + s.Nodes[0]
 	}
 	return ""
 }

@@ -1,6 +1,7 @@
 package generator
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -82,6 +83,45 @@ func TestOnlyOneFollowerIsKilledUnlessAnyNodeMayBe(t *testing.T) {
 				require.Equal(t, script.Selector{script.Follower}, step.Nodes, s.String())
 			} else if step.Form == script.Crash || step.Form == script.CrashAt {
 				require.Contains(t, []string{victim, script.Follower}, step.Nodes.String(), s.String())
+			}
+		}
+	}
+}
+
+// Catches a burst that goes on after the writes that it was for, which takes the CPU time of other clusters.
+func TestABurstEndsWithinASecondOrWithItsWrites(t *testing.T) {
+	bursts := 0
+	for _, s := range episodes(fullPalette(3), 1000) {
+		var bursting bool
+		var lasted time.Duration
+		for _, step := range s.Steps {
+			if bursting {
+				lasted += step.After
+			}
+			require.Less(t, lasted, time.Second, s.String())
+			if step.Form == script.SetLoad {
+				bursting, lasted = step.Load == "burst", 0
+			}
+			if bursting && step.Form == script.SetLoad {
+				bursts++
+			}
+		}
+		require.False(t, bursting, s.String())
+	}
+	require.Greater(t, bursts, 500)
+}
+
+func TestNoEpisodeWaitsForARemovedMemberToCatchUp(t *testing.T) {
+	for _, s := range episodes(fullPalette(3), 1000) {
+		removed := ""
+		for _, step := range s.Steps {
+			switch step.Form {
+			case script.Remove:
+				removed = cmp.Or(step.Name, step.Nodes[0])
+			case script.Add:
+				removed = ""
+			case script.AwaitCatchUp:
+				require.NotEqual(t, removed, step.Nodes[0], s.String())
 			}
 		}
 	}

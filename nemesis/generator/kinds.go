@@ -108,6 +108,7 @@ func (e *episode) stayAway(from time.Duration, node string) (end time.Duration) 
 	at := e.between(from, end)
 	e.setLoad(at, "burst")
 	e.add(at, script.Step{Form: script.AwaitWrites, Count: writes, Within: backlogTime})
+	e.setLoad(at, e.load)
 	return end
 }
 
@@ -225,7 +226,7 @@ func (e *episode) depose(at time.Duration, _ string) {
 		Name: successor})
 	e.announce(at, successor)
 	if focuses {
-		e.setLoad(at, "burst")
+		e.burst(at)
 	}
 	e.bringBack(at+e.failovers(0.01, 1), script.Heal, former, false)
 }

@@ -12,6 +12,12 @@ type Watcher interface {
 	Watch() Watch
 }
 
+// A StatusAwaiter is a Watcher that requests the nodes' status more often while a fault waits for it.
+type StatusAwaiter interface {
+	// AwaitStatus must be called at every check of a wait, with the time on the run's clock.
+	AwaitStatus(now time.Duration)
+}
+
 // A Watch is what a run has observed so far. Its times are relative to the start of the run.
 type Watch struct {
 	Now    time.Duration // when the current action on the cluster began

@@ -115,6 +115,11 @@ func (p *player) beginBreakage(name, node string, part cluster.Part, fault nemes
 
 // repair ends the faults of the nodes' clocks and disks. If that fails, healing tries again.
 func (p *player) repair(ctx context.Context, s selected) error {
+	for _, b := range p.breakages {
+		if node := b.Install.Targets[0]; slices.Contains(s.nodes, node) {
+			p.disarm(node) // a repair starts a dead node, even one whose kill at a crash point is still being proven
+		}
+	}
 	if i := slices.IndexFunc(s.nodes, p.isHalted); i >= 0 {
 		return errors.New(s.nodes[i] + " does not run")
 	}

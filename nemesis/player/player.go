@@ -258,6 +258,9 @@ func (p *player) await(limit time.Duration, done func(nemesis.Watch) bool) bool 
 		if is := done != nil && done(p.watch()); is || last {
 			return is
 		}
+		if awaiter, paces := p.watcher.(nemesis.StatusAwaiter); paces && done != nil {
+			awaiter.AwaitStatus(p.now())
+		}
 	}
 }
 

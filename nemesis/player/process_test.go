@@ -1,6 +1,7 @@
 package player
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/cluster"
 	"coup/cluster/crashpoint"
 	"coup/internal/testing/fakecluster"
 	"coup/nemesis"
@@ -104,5 +106,41 @@ func TestAScriptRestartsASilentNodeOnlyWhileItStarts(t *testing.T) {
 		p := playOn(t, d, "crash n1; after 1m: start n1; crash n1; start n1; after 1m: crash n1")
 		require.Len(t, p.actions, 2)
 		require.Contains(t, p.unfinished, "n1 has stopped responding")
+	})
+}
+
+// Catches a repair that starts a node while its kill at a crash point is being proven.
+func TestARepairFirstDisarmsItsNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &failingDisk{Cluster: fakecluster.New(3), began: time.Now()}
+		scene := &nemesis.Scene{Cluster: d, View: d, Rand: rand.New(rand.NewPCG(1, 1))}
+		p := newPlayer(mustParse(`crash n1 at "fsync wal" mode fail; repair n1`), scene, d, playOptions{})
+		var armed []bool
+		disk := nemesis.Cleanup{By: p.By, Undo: func(context.Context, *nemesis.Outcome) error {
+			armed = append(armed, p.processes["n1"].armed.isWatching())
+			return nil
+		}}
+		close(p.beginBreakage("slow-fsync", "n1", cluster.Disk, disk).proofOver)
+		p.play(t.Context())
+		p.work.Wait()
+		require.Equal(t, []bool{false}, armed)
+	})
+}
+
+// awaitedView notes when a script has last asked for the nodes' status.
+type awaitedView struct {
+	failingDisk
+	first, last time.Duration
+}
+
+func (v *awaitedView) AwaitStatus(now time.Duration) { v.first, v.last = cmp.Or(v.first, now), now }
+
+// Catches a wait for an election that gets stale responses, and polls that stay frequent although nothing needs them.
+func TestOnlyAWaitForAnEventAsksForTheStatus(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := &awaitedView{failingDisk: failingDisk{Cluster: fakecluster.New(3), began: time.Now()}}
+		steps := mustParse("wait 2s; wait until n2 leads within 1s; wait 2s")
+		newPlayer(steps, &nemesis.Scene{Cluster: v, View: v}, v, playOptions{}).play(t.Context())
+		require.Equal(t, []time.Duration{2 * time.Second, 3*time.Second - stagePoll}, []time.Duration{v.first, v.last})
 	})
 }

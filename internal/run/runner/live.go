@@ -34,6 +34,7 @@ type liveCheck struct {
 	recheck *recheck
 	// wantsRecheck is true if the algorithms for single events do not find everything that is needed.
 	wantsRecheck bool
+	sparing      bool   // see recheck
 	found        string // the first violation, as a clause; empty if there is none
 	crash        string // like found, for a node's crash in a run that goes on after it
 	// cutoff is the time from which a violation ends a run that does not stop at once. 0 means never.
@@ -74,7 +75,7 @@ func (c *liveCheck) watch(run *rundir.Run, virtual bool) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ignored := c.ignored
 	diagnose := judge.Follow(run.Dir())
-	c.recheck = &recheck{virtual: virtual, urgent: c.stops, prepare: func() checkTask {
+	c.recheck = &recheck{virtual: virtual, urgent: c.stops, sparing: c.sparing, prepare: func() checkTask {
 		_ = run.Flush() // the loop and the final check report a record that cannot be written or read
 		return func() []record.Reason {
 			result, _ := diagnose(ctx)
@@ -163,6 +164,7 @@ type recheck struct {
 	prepare func() checkTask
 	virtual bool
 	urgent  bool // the run stops at a violation
+	sparing bool // the cluster is one of many, so a pause lasts at least urgentPause
 
 	next      time.Duration        // when the next check may begin
 	began     time.Duration        // when the latest check began
@@ -220,6 +222,9 @@ func (r *recheck) finish(now time.Duration, found []record.Reason) {
 		pause = now / recheckPauseDivisor
 	} else if r.urgent {
 		pause = min(pause, max(urgentPause, urgentPauseFactor*(now-r.began)))
+	}
+	if r.sparing {
+		pause = max(pause, urgentPause)
 	}
 	if len(found) > 0 {
 		pause = 0

@@ -161,6 +161,7 @@ func newLoop(world World, o Options, s subject, faults []nemesis.Fault, r record
 		Notify: func(kind workload.NoticeKind) { l.notify(kind) }, Fail: l.problem, Healthy: l.healthy,
 	}, l)
 	l.live = newLiveCheck(o, l.observer != Silent{})
+	l.live.sparing = s.team.Additional
 	l.notifier.now, l.successes.background = world.Now, l.hasBackgroundFaults()
 	l.sizes.size = o.variedSizes(l.capabilities, l.traits)
 	l.probe = prober{Probe: health.New(o.Model(), l.traits.ExpectedErrors), injector: l.injector}
@@ -273,6 +274,7 @@ func (l *loop) progress(now time.Duration) {
 	p := Progress{
 		Now: now, OK: l.counts.ok, Fail: l.counts.fail, Info: l.counts.info, Rate: l.counts.rate(now),
 		Fault: l.injector.active(), Stalled: l.stalled(), Starved: l.starvation.total(),
+		Load:     l.options.Rate,
 		Overtime: l.overtimePurpose(now),
 		Waiting:  l.reportHold(now),
 	}

@@ -71,6 +71,8 @@ type Progress struct {
 	Unsaid bool          `json:"unsaid"`  // the system's nodes do not report a leader
 	Term   uint64        `json:"term"`
 	Fault  string        `json:"fault"` // the active faults and their targets; empty if none
+	// Load is the usual number of operations per second that clients try, which the warm-up may have lowered.
+	Load float64 `json:"load"`
 	// Waiting says what holds back the first fault. It is empty if nothing does.
 	Waiting string `json:"waiting,omitempty"`
 	// Stalled is the total time so far in which coup got no CPU time.

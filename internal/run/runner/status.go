@@ -9,6 +9,7 @@ import (
 	"coup/history"
 	"coup/internal/run/schedule"
 	"coup/nemesis"
+	"coup/nemesis/player"
 	"coup/workload"
 )
 
@@ -17,6 +18,8 @@ const (
 	// It is then polled every calmPoll, because the polls would otherwise cost more than its nodes do.
 	calmAfter = 3 * time.Second
 	calmPoll  = time.Second
+	// scriptPoll is the time between two rounds while a script takes steps that do not wait for the nodes' status.
+	scriptPoll = 400 * time.Millisecond
 )
 
 // A poller paces the rounds of status requests, of which at most one is pending.
@@ -26,6 +29,7 @@ type poller struct {
 	pending      bool
 	disturbed    time.Duration // when the cluster was last seen not to be calm
 	calm         bool
+	unhurried    bool // a script is playing, and does not wait for the nodes' status
 }
 
 // completed implements tracker. A comparison that fails is a normal result.
@@ -37,8 +41,11 @@ func (p *poller) completed(_ workload.Op, done *history.Op) {
 
 // interval returns the time between two rounds.
 func (p poller) interval() time.Duration {
-	if p.calm {
+	switch {
+	case p.calm:
 		return calmPoll
+	case p.unhurried:
+		return scriptPoll
 	}
 	return p.every
 }
@@ -62,10 +69,18 @@ func (l *loop) poll(now time.Duration) {
 		l.poller.disturbed = now
 	}
 	l.poller.calm = now >= l.poller.disturbed+calmAfter
+	l.poller.unhurried = l.mayBeCalm() && l.injector.playsRandomScript() && !l.injector.watch.isAwaited(now)
 	if now >= l.poller.due() {
 		l.poller.pending, l.poller.began = true, now
 		l.world.Observe(l.observed)
 	}
+}
+
+// playsRandomScript reports whether all that is going on is a random script with steps left.
+func (s *injector) playsRandomScript() bool {
+	return !slices.ContainsFunc(s.lanes, func(l *lane) bool {
+		return l.Active == nil || !l.Active.Incomplete || !player.Combines(s.faults[l.fault])
+	})
 }
 
 // observed handles a round of status responses from the nodes.

@@ -8,7 +8,10 @@ import (
 
 	"coup/checker/record"
 	"coup/history"
+	"coup/internal/run/schedule"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
 )
 
 // pollTimes is a tracker that notes when each round of status requests was sent.
@@ -59,4 +62,24 @@ func TestOnlyACalmClusterIsPolledSlowly(t *testing.T) {
 	for _, e := range recorded.faults {
 		require.Equal(t, pollInterval, polls.longestGap(e.Start+pollInterval, e.End+2*time.Second))
 	}
+}
+
+func TestARandomScriptIsPolledSlowlyUnlessItWaitsForTheNodes(t *testing.T) {
+	scripts, _ := catalogue.Find(player.CombinationFault)
+	w, o := newFakeWorld(), testOptions()
+	o.Environment = "netns"
+	l := newLoop(w, o, subject{nodes: w.nodes}, []nemesis.Fault{scripts}, new(memoryRecorder), nil)
+	l.poller.pending = true
+	intervalAt := func(now time.Duration) time.Duration {
+		l.poll(now)
+		return l.poller.interval()
+	}
+	lane := l.injector.lanes[0]
+	lane.fault, lane.Active = scripts.Name, &schedule.Active{Incomplete: true}
+	require.Equal(t, scriptPoll, intervalAt(time.Second))
+	l.injector.watch.AwaitStatus(2 * time.Second)
+	require.Equal(t, pollInterval, intervalAt(2*time.Second+pollInterval/2))
+	require.Equal(t, scriptPoll, intervalAt(3*time.Second))
+	lane.Active.Incomplete = false
+	require.Equal(t, pollInterval, intervalAt(4*time.Second))
 }

@@ -16,11 +16,29 @@ import (
 // zero value is ready for use.
 type watchLog struct {
 	nopTracker
-	mu    sync.Mutex
-	watch nemesis.Watch
+	mu      sync.Mutex
+	watch   nemesis.Watch
+	awaited time.Duration // when a fault last waited for the nodes' status
 }
 
-var _ nemesis.Watcher = (*laneView)(nil)
+var _ interface {
+	nemesis.Watcher
+	nemesis.StatusAwaiter
+} = (*laneView)(nil)
+
+// AwaitStatus implements nemesis.StatusAwaiter.
+func (l *watchLog) AwaitStatus(now time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.awaited = now
+}
+
+// isAwaited reports whether a fault is waiting for the nodes' status.
+func (l *watchLog) isAwaited(now time.Duration) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return now < l.awaited+pollInterval
+}
 
 // Watch implements nemesis.Watcher.
 func (l *watchLog) Watch() nemesis.Watch {

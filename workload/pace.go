@@ -101,7 +101,7 @@ func (p *pace) interval() time.Duration {
 	case p.burst:
 		return full / burstFactor
 	case p.lull:
-		return max(usual, full*lullFactor)
+		return usual * lullFactor
 	case p.focus != "":
 		return full
 	}

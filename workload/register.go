@@ -13,7 +13,7 @@ type Options struct {
 	Seed        uint64
 	Nodes       []string      // nodes to send requests to; at least one
 	Rate        float64       // operations per second, over all clients; default 100
-	FullRate    float64       // replaces a lower Rate in a focus, and as the base of a burst or a lull
+	FullRate    float64       // replaces a lower Rate in a focus, and as the base of a burst
 	RateFactor  *float64      // if not nil, scales Rate; its owner may change it between two calls of the load
 	Concurrency int           // logical clients, each with at most one operation in flight; default 10
 	Until       time.Duration // run time at which to stop invoking operations; default Never

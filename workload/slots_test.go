@@ -105,7 +105,7 @@ func TestALightLoadHasItsFullRateWhileAFaultAsksForLoad(t *testing.T) {
 		return float64(time.Second) / float64(p.interval())
 	}
 	require.InDelta(t, 40, rate(func(*pace) {}), 0.01)
-	require.InDelta(t, 40, rate(func(p *pace) { p.lull = true }), 0.01)
+	require.InDelta(t, 40/lullFactor, rate(func(p *pace) { p.lull = true }), 0.01)
 	require.InDelta(t, 200, rate(func(p *pace) { p.focus = "n1" }), 0.01)
 	require.InDelta(t, 200*burstFactor, rate(func(p *pace) { p.burst = true }), 0.01)
 }

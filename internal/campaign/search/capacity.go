@@ -30,19 +30,20 @@ const (
 	maxProjects = 3
 	// An additional cluster has smallerNodes nodes, unless the user or the system has chosen their number.
 	smallerNodes = 3
-	// openers is how many additional clusters share the opening with the first, which then takes about 20 s. All others
-	// are light clusters.
-	openers = 2
-	// openerRate and lightRate are their parts of the rate except in a burst, unless the user has chosen it. Most of an
-	// episode is spent waiting for timeouts, so more clusters gain more than more operations do.
-	openerRate, lightRate = 0.5, 0.15
+	// generalists is how many additional clusters keep all strategies after the opening. The others are light clusters.
+	generalists = 1
+	// additionalRate is their part of the rate except in a burst, unless the user has chosen it. Most of an episode is
+	// spent waiting for timeouts, so more clusters gain more than more operations do.
+	additionalRate = 0.5
+	// One additional cluster in largeDataEvery accumulates large values, which make every snapshot expensive.
+	largeDataEvery = 3
 	// harnessNodes is what coup and its clients cost, in nodes.
 	harnessNodes = 2
 	// idleCost is the share of a cluster's CPU time that does not depend on the rate, as for heartbeats.
 	idleCost = 0.3
 	// servingShare is what the workload costs under faults, as a share of its cost without them. Outages save more than
 	// bursts add.
-	servingShare = 0.75
+	servingShare = 0.65
 	// restartsEvery is how often the restarts of the default run have cost as much as the first start, which also
 	// creates the network and the data.
 	restartsEvery = 12 * time.Second
@@ -79,6 +80,7 @@ type Measurement struct {
 	Memory   uint64        // bytes
 	Started  time.Duration // how long the environment took to start its nodes
 	Formed   time.Duration // how long it took from then until they had a leader
+	Rate     float64       // the operations per second that it sustains; 0 means those of the plan
 	// Removal is what its trial has seen a removed node do. It is nil if that is unknown or doubtful.
 	Removal *reconfig.RemovalResult
 	Alone   string // why no other cluster may run beside it, as a clause; empty if one may

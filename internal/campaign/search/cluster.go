@@ -145,6 +145,9 @@ func (r relay) Proven(report checker.Report) {
 // Step implements runner.Observer.
 func (r relay) Step(s runner.Step) {
 	r.watchdog.Step(s)
+	if s.Name == runner.StepWarmUp && s.State == runner.StepDone {
+		r.search.locked(func() { r.attempt.warm = true })
+	}
 	if s.Name == runner.StepHeal && r.attempt.Role == clusters.Planned && !r.search.KeepGoing {
 		r.search.locked(r.search.dismissAll)
 	}

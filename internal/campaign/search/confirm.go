@@ -52,7 +52,7 @@ func (g *searching) repetition(f clusters.Facts) (*attempt, error) {
 	s.Observer = g.Setup.Observer
 	if !f.Smaller {
 		s.Options.Nodes = g.Setup.Options.Nodes
-		s.Options.Rate = g.Setup.Options.Rate
+		s.Options.Rate = g.plannedSize().rate
 	}
 	if f.Role == clusters.Control {
 		return &attempt{Facts: f, setup: replay.Script{For: leastWorkload, PowerLoss: true}.Setup(s)}, nil

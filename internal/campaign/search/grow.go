@@ -22,6 +22,10 @@ const (
 	shortestAdditional = 15 * time.Second
 	// longestAdditional is the longest. The histories of a long run would multiply the memory that the checks need.
 	longestAdditional = 5 * time.Minute
+	// windDownTime is how much sooner than the first their workload ends, since they finish a script at a lower priority.
+	windDownTime = 4 * time.Second
+	// transitionTime bounds the wait for a cluster to start or to end before the load is watched.
+	transitionTime = 15 * time.Second
 	// overloadPause is how long no cluster is added after an overload.
 	overloadPause = time.Minute
 	// startingTime bounds the sum of the start times of the clusters that are added at once.
@@ -75,7 +79,7 @@ func (g *searching) measured(m Measurement) {
 // working returns the additional clusters that still inject faults, oldest first.
 func (g *searching) working() []*attempt {
 	return slices.DeleteFunc(slices.Clone(g.attempts), func(a *attempt) bool {
-		return a.Role != clusters.Additional || a.ended || a.dismissed
+		return a.Role != clusters.Additional || a.ended || !a.dismissed.IsZero()
 	})
 }
 
@@ -92,17 +96,19 @@ func (g *searching) room(period time.Duration) Room {
 	return g.Room(period, stalled)
 }
 
-// adjust adds clusters if room has become free, and dismisses half if the machine is overloaded. It dismisses all once
-// the system writes outside {data}, so that the first takes over their moves while it has time for them.
+// adjust adds clusters if room has become free, and dismisses a third if the machine is overloaded. It dismisses all
+// once the system writes outside {data}, so that the first takes over their moves while it has time for them.
 func (g *searching) adjust() {
 	room, working := g.room(settleTime), g.working()
 	switch g.load.add(room); {
 	case !g.Grows:
 	case slices.ContainsFunc(g.attempts, func(a *attempt) bool { return a.member.outside() != nil }):
 		g.dismissAll()
+	case slices.ContainsFunc(g.attempts, g.isInTransition):
+		g.growth.changed = g.Now()
 	case g.Now().Sub(g.growth.changed) < settleTime:
 	case len(working) > 0 && room.overloaded():
-		g.dismiss(working[len(working)/2:])
+		g.dismiss(working[len(working)*2/3:])
 	case g.Now().Before(g.growth.resumes):
 	case slices.ContainsFunc(working, func(a *attempt) bool { return a.usage == Usage{} }): // its cost is still unknown
 	default:
@@ -110,39 +116,49 @@ func (g *searching) adjust() {
 	}
 }
 
-// plannedSize returns the size of a planned cluster.
-func (g *searching) plannedSize() size { return size{g.Setup.Options.Nodes, g.Setup.Options.Rate} }
+// isInTransition reports whether an additional cluster is starting, or ending after its dismissal. Both take more CPU
+// time than its faults, so the load then says nothing about the number of clusters.
+func (g *searching) isInTransition(a *attempt) bool {
+	switch {
+	case a.Role != clusters.Additional || a.ended:
+		return false
+	case !a.dismissed.IsZero():
+		return g.Now().Sub(a.dismissed) < transitionTime
+	}
+	return !a.warm && g.Now().Sub(a.begun) < transitionTime
+}
 
-// additionalSize returns the size of an opener or of a light cluster.
-func (g *searching) additionalSize(light bool) size {
+// plannedSize returns the size of a planned cluster.
+func (g *searching) plannedSize() size {
+	return size{g.Setup.Options.Nodes, cmp.Or(g.growth.first.Rate, g.Setup.Options.Rate)}
+}
+
+// additionalSize returns the size of an additional cluster.
+func (g *searching) additionalSize() size {
 	s := g.plannedSize()
 	if g.Smaller {
 		s.nodes = min(smallerNodes, s.nodes)
 	}
-	switch {
-	case !g.Setup.Options.Bursts:
-	case light:
-		s.rate *= lightRate
-	default:
-		s.rate *= openerRate
+	if g.Setup.Options.Bursts {
+		s.rate *= additionalRate
 	}
 	return s
 }
 
-// expectedUsage returns what a further opener or light cluster would take from the machine. It prefers measurements
-// under faults to the estimate from the first warm-up.
-func (g *searching) expectedUsage(light bool) Usage {
+// expectedUsage returns what a further cluster would take from the machine. It prefers measurements under faults to the
+// estimate from the first warm-up.
+func (g *searching) expectedUsage() Usage {
 	var sum Usage
 	var measured int
 	for _, a := range g.attempts {
-		if a.Role == clusters.Additional && a.light > 0 == light && a.usage != (Usage{}) {
+		if a.Role == clusters.Additional && a.usage != (Usage{}) {
 			sum.CPUs += a.usage.CPUs
 			sum.Memory += a.usage.Memory
 			measured++
 		}
 	}
 	if measured == 0 {
-		return g.growth.first.estimate(g.plannedSize(), g.additionalSize(light))
+		return g.growth.first.estimate(g.plannedSize(), g.additionalSize())
 	}
 	return Usage{sum.CPUs / float64(measured), sum.Memory / uint64(measured)}
 }
@@ -153,7 +169,7 @@ func (g *searching) usages() (running []Usage) {
 		switch {
 		case a.ended:
 		case a.Role == clusters.Additional:
-			running = append(running, cmp.Or(a.usage, g.expectedUsage(a.light > 0)))
+			running = append(running, cmp.Or(a.usage, g.expectedUsage()))
 		default:
 			running = append(running, cmp.Or(a.usage, g.growth.first.estimate(g.plannedSize(), g.plannedSize())))
 		}
@@ -175,43 +191,34 @@ func (g *searching) grow(room Room) {
 	if g.Setup.System.Traits().Attached != nil {
 		most = maxProjects
 	}
-	length := min(left-overhead, max(g.Setup.Options.EssentialsFrom, longestAdditional))
+	length := min(left-overhead-windDownTime, max(g.Setup.Options.EssentialsFrom, longestAdditional))
 	idle, added := room.Idle, 0
 	for range min(atOnce, 1+most-len(g.usages()), maxClusters/2-len(g.attempts)) {
-		light, fits := g.nextKind(room)
-		if !fits {
+		if room.carries(g.expectedUsage(), g.usages()...) == 0 {
 			break
 		}
-		room = room.without(g.expectedUsage(light))
-		g.startAdditional(light, length)
+		room = room.without(g.expectedUsage())
+		g.startAdditional(length)
 		added++
 	}
 	if added > 0 {
 		g.growth.changed = g.Now()
 		g.note(fmt.Sprintf("%.1f CPUs are idle: adding %s of %s, at %.2f CPUs each", idle, format.Of(added, "cluster"),
-			format.Of(g.additionalSize(false).nodes, "node"), (idle-room.Idle)/float64(added)))
+			format.Of(g.additionalSize().nodes, "node"), (idle-room.Idle)/float64(added)))
 	}
 }
 
-// nextKind reports whether the next cluster is a light one, and whether there is room for it. Light clusters play
-// random scripts, so a run without those has only openers.
-func (g *searching) nextKind(room Room) (light, fits bool) {
-	hasRoom := func(light bool) bool { return room.carries(g.expectedUsage(light), g.usages()...) > 0 }
-	if !slices.ContainsFunc(g.Setup.Faults, player.Combines) {
-		return false, hasRoom(false)
-	}
-	opening := slices.DeleteFunc(g.working(), func(a *attempt) bool { return a.light > 0 })
-	if len(opening) < openers && hasRoom(false) {
-		return false, true
-	}
-	return true, hasRoom(true)
+// nextIsLight reports whether the next cluster is a light one. Those play random scripts, which a run may lack.
+func (g *searching) nextIsLight() bool {
+	others := slices.DeleteFunc(g.working(), func(a *attempt) bool { return a.light > 0 })
+	return len(others) >= generalists && slices.ContainsFunc(g.Setup.Faults, player.Combines)
 }
 
-func (g *searching) startAdditional(light bool, length time.Duration) {
-	of := g.additionalSize(light)
+func (g *searching) startAdditional(length time.Duration) {
+	of := g.additionalSize()
 	a := &attempt{Role: clusters.Additional, Smaller: of.nodes < g.plannedSize().nodes,
 		worker: g.newWorker(0), setup: g.additional(of, length)}
-	if light {
+	if g.nextIsLight() {
 		g.growth.lights++
 		a.light = g.growth.lights
 	}
@@ -226,13 +233,16 @@ func (g *searching) additional(of size, length time.Duration) runner.Setup {
 		s.Options.StopAtViolation = len(g.avoid.tolerated) == 0
 	}
 	o := &s.Options
-	if of.rate < o.Rate {
-		o.FullRate = o.Rate
+	if full := g.plannedSize().rate; of.rate < full {
+		o.FullRate = full
 	}
+	o.FindsRate = false // clusters that start together would take each other's load for the system's limit
 	o.Nodes, o.Rate, o.Required, o.EssentialsFrom = of.nodes, of.rate, nil, 0
 	o.Duration = max(length, o.WarmUp+time.Second).Round(time.Second)
 	// Consecutive seeds would make two runs share most of their clusters.
-	s.Reseed(random.Stream(o.Seed, fmt.Sprint("cluster ", len(g.attempts)+1)).Uint64N(maxSeed))
+	choices := random.Stream(o.Seed, fmt.Sprint("cluster ", len(g.attempts)+1))
+	s.Reseed(choices.Uint64N(maxSeed))
+	o.SmallColdValues = choices.IntN(largeDataEvery) > 0
 	s.Faults = slices.DeleteFunc(slices.Clone(s.Faults), func(f nemesis.Fault) bool { return f.Minimum > o.Nodes })
 	o.Faults = plan.Spell(s.Faults)
 	return s
@@ -242,7 +252,7 @@ func (g *searching) additional(of size, length time.Duration) runner.Setup {
 func (g *searching) dismiss(these []*attempt) {
 	for _, a := range these {
 		a.member.dismiss()
-		a.dismissed = true
+		a.dismissed = g.Now()
 	}
 	g.growth.changed, g.growth.resumes = g.Now(), g.Now().Add(overloadPause)
 }

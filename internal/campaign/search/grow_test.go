@@ -38,8 +38,8 @@ func TestHowManyClustersAMachineCarries(t *testing.T) {
 	}{
 		"two idle CPUs":          {smallStore, Room{CPUs: 2, Idle: 1.4}, 5},
 		"one of them is busy":    {smallStore, Room{CPUs: 2, Idle: 0.4}, 0},
-		"four CPUs, one is busy": {smallStore, Room{CPUs: 4, Idle: 2.4}, 9},
-		"a quota on a big host":  {smallStore, Room{CPUs: 1, Idle: 15}, 1},
+		"four CPUs, one is busy": {smallStore, Room{CPUs: 4, Idle: 2.4}, 10},
+		"a quota on a big host":  {smallStore, Room{CPUs: 1, Idle: 15}, 2},
 		"half a CPU":             {smallStore, Room{CPUs: 0.5, Idle: 15}, 0},
 		"little memory":          {smallStore, Room{CPUs: 8, Idle: 7.5, Memory: 400 << 20}, 1},
 		"the budget of two CPUs": {Measurement{Memory: 300 << 20}, Room{CPUs: 2, Idle: 2, Memory: 64 << 30}, 3},
@@ -63,21 +63,33 @@ func (l *usageLog) Used(u Usage)       { *l = append(*l, u) }
 // Catches a cluster that seems cheap because a container has exited with its CPU time.
 func TestTheUsageUnderFaultsKeepsTheTimeOfContainersThatHaveExited(t *testing.T) {
 	var reports usageLog
-	m := meter{to: &reports, faulted: time.Unix(0, 0), latest: sample{cpu: 9 * time.Second}}
+	m := meter{to: &reports, spent: []sample{{at: time.Unix(0, 0)}}, latest: sample{cpu: 9 * time.Second}}
 	for i, total := range []time.Duration{10, 4, 4, 5} {
 		m.add(sample{time.Unix(int64(i+1), 0), total * time.Second, 7})
 	}
 	require.Equal(t, usageLog{{CPUs: 0.5, Memory: 7}}, reports)
 }
 
+// Catches a cluster that is still charged for its opening while it plays random scripts.
+func TestTheUsageUnderFaultsIsRecent(t *testing.T) {
+	var reports usageLog
+	m := meter{to: &reports, spent: []sample{{at: time.Unix(0, 0)}}}
+	for second := range 30 {
+		m.add(sample{at: time.Unix(int64(second+1), 0), cpu: m.latest.cpu + time.Second>>(second/15*2)})
+	}
+	require.Equal(t, []float64{1, 0.25}, []float64{reports[0].CPUs, reports[len(reports)-1].CPUs})
+}
+
 // roomForTwo has no room for a third additional cluster of smallStore, although its idle CPUs do not change.
-var roomForTwo = Room{CPUs: 1.3, Idle: 0.75}
+var roomForTwo = Room{CPUs: 1.2, Idle: 0.7}
 
 // A fakeTeam runs clusters that take their duration in virtual time.
 type fakeTeam struct {
 	keepGoing bool
 	scripts   bool          // the run has random scripts, and a setting that varies
 	starves   time.Duration // from when the nodes of additional clusters get no CPU; 0 for never
+	neverWarm bool          // additional clusters do not finish their warm-up
+	rate      float64       // see Measurement
 	alone     string
 	started   time.Duration                  // see Measurement
 	used      Usage                          // of each cluster under faults; zero if that is never known
@@ -120,8 +132,11 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 	}
 	if m.claim(own); m.Leads {
 		found := smallStore
-		found.Alone, found.Started = f.alone, f.started
+		found.Alone, found.Started, found.Rate = f.alone, f.started, f.rate
 		s.Observer.(measurer).Measured(found)
+	}
+	if !m.Additional() || !f.neverWarm {
+		s.Observer.Step(runner.Step{Name: runner.StepWarmUp, State: runner.StepDone})
 	}
 	s.Observer.(measurer).Used(f.used)
 	for time.Since(begun) < length && ctx.Err() == nil {
@@ -158,7 +173,7 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 func (f *fakeTeam) do(t *testing.T) (r Result) {
 	s := withWorkers(t, nil).Setup
 	s.Options.EssentialsFrom, s.Options.Duration = time.Minute, max(s.Options.Duration, f.duration)
-	s.Options.Bursts = true
+	s.Options.Bursts, s.Options.FindsRate = true, true
 	ring, _ := catalogue.Find("majorities-ring")
 	s.Faults = append(s.Faults, ring)
 	if f.scripts {
@@ -208,10 +223,10 @@ func TestTheFirstClusterOfATeamIsTheRunAsPlanned(t *testing.T) {
 	require.Len(t, (&fakeTeam{alone: "it writes elsewhere"}).do(t).Clusters, 1)
 }
 
-func TestClustersBeyondTheOpenersAreLightAndHaveTheirOwnSettings(t *testing.T) {
+func TestMostAdditionalClustersAreLightAndAllHaveTheirOwnSettings(t *testing.T) {
 	f := &fakeTeam{scripts: true, room: func(time.Duration) Room { return Room{CPUs: 2, Idle: 1.4} }}
 	require.Equal(t, record.Pass, f.do(t).Report.Verdict)
-	require.ElementsMatch(t, []int{0, 0, 0, 1, 2, 3}, f.lights)
+	require.ElementsMatch(t, []int{0, 0, 1, 2, 3, 4}, f.lights)
 	var rates []float64
 	settings := map[string]bool{}
 	for number := range len(f.setups) {
@@ -219,7 +234,7 @@ func TestClustersBeyondTheOpenersAreLightAndHaveTheirOwnSettings(t *testing.T) {
 		rates = append(rates, o.Rate)
 		settings[o.Varied[0]] = true
 	}
-	require.Equal(t, []float64{200, 100, 100, 30, 30, 30}, rates)
+	require.Equal(t, []float64{200, 100, 100, 100, 100, 100}, rates)
 	require.Greater(t, len(settings), 1)
 }
 
@@ -356,7 +371,7 @@ func TestATeamFollowsTheLoadOfTheMachine(t *testing.T) {
 
 	late := busyBetween(0, 20*time.Second)
 	require.Len(t, late.setups, 3)
-	require.Equal(t, 40*time.Second, late.setups[2].Options.Duration)
+	require.Equal(t, 40*time.Second-windDownTime, late.setups[2].Options.Duration)
 
 	shrunk := busyBetween(10*time.Second, 12*time.Second)
 	require.Len(t, shrunk.setups, 3, "a dismissed cluster must not be replaced")
@@ -365,11 +380,12 @@ func TestATeamFollowsTheLoadOfTheMachine(t *testing.T) {
 
 	shrunk.duration, shrunk.used = 2*time.Minute, Usage{CPUs: 0.3}
 	shrunk.do(t)
-	require.Equal(t, 2*time.Minute-10*time.Second-overloadPause, shrunk.setups[4].Options.Duration)
+	require.Equal(t, 2*time.Minute-10*time.Second-overloadPause-windDownTime, shrunk.setups[4].Options.Duration)
 }
 
 func TestAdditionalClustersLastFiveMinutesAtMost(t *testing.T) {
-	for run, want := range map[time.Duration]time.Duration{3 * time.Minute: 3 * time.Minute, time.Hour: 5 * time.Minute} {
+	for run, want := range map[time.Duration]time.Duration{3 * time.Minute: 3*time.Minute - windDownTime,
+		time.Hour: 5 * time.Minute} {
 		f := &fakeTeam{duration: run}
 		f.do(t)
 		require.Equal(t, want, f.setups[2].Options.Duration)
@@ -393,8 +409,8 @@ func TestClustersThatProveCheapMakeRoomForMore(t *testing.T) {
 func TestClustersThatStartSlowlyAreAddedInTurnAndEndInTime(t *testing.T) {
 	f := &fakeTeam{started: 7 * time.Second, used: Usage{CPUs: 0.3}}
 	f.do(t)
-	require.Equal(t, 46*time.Second, f.setups[2].Options.Duration)
-	require.Equal(t, 46*time.Second-settleTime, f.setups[3].Options.Duration)
+	require.Equal(t, 46*time.Second-windDownTime, f.setups[2].Options.Duration)
+	require.Equal(t, 46*time.Second-windDownTime-settleTime, f.setups[3].Options.Duration)
 }
 
 // Catches a failure of an additional cluster that --keep-going loses or keeps running into, and a failure of a planned
@@ -433,6 +449,22 @@ func TestClustersWhoseNodesStarveAreDismissed(t *testing.T) {
 	f.do(t)
 	require.Less(t, f.ranFor[3], 13*time.Second)
 	require.Less(t, f.ranFor[2], 13*time.Second+settleTime)
+}
+
+// Catches containers whose start, which keeps the CPUs busy, gets the clusters dismissed.
+func TestTheLoadIsNotJudgedWhileClustersStart(t *testing.T) {
+	f := &fakeTeam{starves: time.Second, neverWarm: true}
+	f.do(t)
+	require.InDelta(t, transitionTime+settleTime, f.ranFor[3], float64(2*time.Second))
+}
+
+// Catches additional clusters that overload a slow system, or that take each other's start for its limit.
+func TestAdditionalClustersGetTheRateThatTheFirstSustains(t *testing.T) {
+	f := &fakeTeam{rate: 40}
+	f.do(t)
+	o := f.setups[2].Options
+	require.Equal(t, []float64{20, 40}, []float64{o.Rate, o.FullRate})
+	require.False(t, o.FindsRate)
 }
 
 func TestASlowStartIsNoOverload(t *testing.T) {

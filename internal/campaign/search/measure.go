@@ -14,15 +14,17 @@ const (
 	// measuredTime is the end of the warm-up that is measured. Clients may still be starting before that.
 	measuredTime = 400 * time.Millisecond
 	// usageEvery is how often a cluster reports its usage under faults.
-	usageEvery = time.Second
+	usageEvery = 2 * time.Second
 	// usageFrom is how long a cluster must have been under faults for that usage to replace the estimate.
 	usageFrom = 4 * time.Second
+	// usagePeriod is the time over which that usage is averaged. Random scripts cost less than the opening before them.
+	usagePeriod = 10 * time.Second
 )
 
 // A measurer is an Observer that receives the CPU and memory usage of a cluster.
 type measurer interface {
 	Measured(Measurement)
-	// Used reports the mean CPU usage since the warm-up, and the current memory.
+	// Used reports the recent CPU usage under faults, and the current memory.
 	Used(Usage)
 }
 
@@ -31,15 +33,17 @@ type meter struct {
 	to      measurer
 	leads   bool // it owes a Measurement
 	cluster cluster.Cluster
+	rate    float64 // as in Measurement
 
 	began   sample    // before the environment started the nodes
 	started time.Time // when it had done so
 	formed  sample    // when they had a leader, or when a search began to start them many times
 	warming []sample  // during the warm-up; nil at other times
 
-	faulted time.Time     // when the warm-up ended; zero unless the faults are in progress
-	latest  sample        // since then
-	spent   time.Duration // CPU time since then
+	latest sample
+	// spent holds the samples of the latest usagePeriod, with the CPU time since the warm-up. It is nil unless the faults
+	// are in progress.
+	spent []sample
 }
 
 // A sample holds the totals of the cluster's processes.
@@ -56,13 +60,14 @@ func (m *meter) step(s runner.Step) {
 	case m.formed.at.IsZero() && (s.Name == runner.StepFirstStart || hasLeader):
 		m.formed = m.takeSample()
 	case s.Name == runner.StepHeal:
-		m.faulted = time.Time{}
+		m.spent = nil
 	case s.Name != runner.StepWarmUp:
 	case s.State == runner.StepBegan && m.leads:
 		m.warming = []sample{m.takeSample()}
 	case s.State == runner.StepDone:
 		m.latest = m.takeSample()
-		if m.faulted = m.latest.at; m.leads {
+		m.spent = []sample{{at: m.latest.at}}
+		if m.leads {
 			m.to.Measured(m.measure())
 		}
 		fallthrough
@@ -75,17 +80,21 @@ func (m *meter) step(s runner.Step) {
 func (m *meter) tick() {
 	if m.warming != nil {
 		m.warming = append(m.warming, m.takeSample())
-	} else if !m.faulted.IsZero() && time.Since(m.latest.at) >= usageEvery {
+	} else if m.spent != nil && time.Since(m.latest.at) >= usageEvery {
 		m.add(m.takeSample())
 	}
 }
 
 // add takes in a sample under faults. The total falls when a container exits, since nothing inherits its CPU time.
 func (m *meter) add(s sample) {
-	m.spent += max(0, s.cpu-m.latest.cpu)
+	total := m.spent[len(m.spent)-1].cpu + max(0, s.cpu-m.latest.cpu)
 	m.latest = s
-	if elapsed := s.at.Sub(m.faulted); elapsed >= usageFrom {
-		m.to.Used(Usage{m.spent.Seconds() / elapsed.Seconds(), s.memory})
+	m.spent = append(m.spent, sample{at: s.at, cpu: total})
+	for s.at.Sub(m.spent[1].at) >= usagePeriod {
+		m.spent = m.spent[1:]
+	}
+	if elapsed := s.at.Sub(m.spent[0].at); elapsed >= usageFrom {
+		m.to.Used(Usage{(total - m.spent[0].cpu).Seconds() / elapsed.Seconds(), s.memory})
 	}
 }
 
@@ -101,7 +110,7 @@ func (m *meter) measure() Measurement {
 	}
 	found := Measurement{CPUs: (to.cpu - from.cpu).Seconds() / to.at.Sub(from.at).Seconds(), Memory: to.memory,
 		StartCPU: m.formed.cpu - m.began.cpu, Started: m.started.Sub(m.began.at),
-		Formed: m.formed.at.Sub(m.started), Removal: reconfig.KnownRemoval(m.cluster)}
+		Formed: m.formed.at.Sub(m.started), Rate: m.rate, Removal: reconfig.KnownRemoval(m.cluster)}
 	if err := m.checkApart(); err != nil {
 		found.Alone = err.Error()
 	}

@@ -116,10 +116,12 @@ type attempt struct {
 	focused  bool // it concentrates on maintenance
 	light    int  // as in schedule.Team
 
-	begun            time.Time
-	ended, dismissed bool
-	recent           []runner.Progress // of the latest settleTime
-	usage            Usage             // zero until it has been measured under faults
+	begun     time.Time
+	warm      bool      // its warm-up is over
+	dismissed time.Time // zero unless it is to end early
+	ended     bool
+	recent    []runner.Progress // of the latest settleTime
+	usage     Usage             // zero until it has been measured under faults
 }
 
 // A searching is a search in progress. Its methods need mu, except for those that wait for clusters.

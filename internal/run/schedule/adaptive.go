@@ -87,9 +87,6 @@ func newAdaptive(spec Spec, run Run) *adaptive {
 	} else {
 		a.backlog = newBacklog(spec, a.rotation)
 	}
-	if run.Team.Light > 0 {
-		a.rotation.keepRandomEpisodes(run.Team.Light)
-	}
 	if spec.Shuffle {
 		a.rotation.shuffle()
 	}
@@ -121,7 +118,9 @@ func (a *adaptive) nextMove(now time.Duration) (wake time.Duration) {
 		a.moves, a.cued = nil, 0
 	}
 	if len(a.moves) == 0 {
-		a.load.endLull()
+		if a.previous.Combination == nil {
+			a.load.endLull()
+		}
 		if a.moves, a.inEpisode = a.nextEpisode(now), false; len(a.moves) == 0 {
 			return now + pollInterval
 		}
@@ -198,6 +197,9 @@ func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 	}
 	var first strategy.Move
 	opening := a.rotation.opens()
+	if !opening && a.run.Team.Light > 0 {
+		a.rotation.keepRandomEpisodes(a.run.Team.Light)
+	}
 	if duty != nil {
 		a.duties.attempt(duty)
 		a.turn, first = a.rotation.take(duty.fault)

@@ -35,12 +35,14 @@ func (a *adaptive) owesScript(now time.Duration) bool {
 }
 
 // keepRandomEpisodes leaves the rotation of a light cluster only the strategies whose episodes are generated. It
-// changes nothing if there are no random scripts. number is as in Team.Light.
+// changes nothing if there are no random scripts, or if it has been called before. number is as in Team.Light.
 func (r *rotation) keepRandomEpisodes(number int) {
 	scripts, _ := r.find(player.CombinationFault)
-	if scripts == nil {
+	if scripts == nil || r.onlyRandom {
 		return
 	}
+	r.onlyRandom = true
+	r.ceded = nil
 	roles, _ := r.find(reconfig.ChangeRoles)
 	r.turns = slices.DeleteFunc(r.turns, func(t *turn) bool { return t != scripts && t != roles })
 	if roles != nil && number%rolesEvery == 2 {

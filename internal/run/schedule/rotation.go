@@ -20,6 +20,8 @@ type rotation struct {
 	turns    []*turn
 	episodes map[string]int // by strategy, including the current one
 	ceded    []cession      // see Team
+
+	onlyRandom bool // see keepRandomEpisodes
 }
 
 // A turn is the state of one strategy. Its First holds the moves that the run can make, each as often as its weight.

@@ -123,7 +123,9 @@ var builtIn = []strategy.Strategy{
 		First: []move{{Fault: "crash-point", Load: strategy.Burst}}, Episode: restartTwice,
 	},
 	{
-		Name: "reconfiguration", Share: 14, Length: 8 * time.Second, First: []move{{Fault: "concurrent-reconfig"}},
+		// Its races are between membership requests, and it lasts so long that the usual load would cost a whole cluster.
+		Name: "reconfiguration", Share: 14, Length: 8 * time.Second,
+		First: []move{{Fault: "concurrent-reconfig", Load: strategy.Lull}},
 		Episode: func(d dice, first move) []move {
 			// Injection plays several rounds. Further ones have random scenarios, for which a short run has no time.
 			if d.Opening { // the fault restarts a node itself
@@ -138,7 +140,8 @@ var builtIn = []strategy.Strategy{
 	{
 		// A short run gets its episode of role changes from concurrent-reconfig, which has already started a spare node.
 		Name: "roles", Share: 240, Length: 15 * time.Second, Opening: -1, MinNodes: 3,
-		First: []move{{Fault: reconfig.ChangeRoles, Load: strategy.Burst}, {Fault: reconfig.ChangeRoles}},
+		First: []move{{Fault: reconfig.ChangeRoles, Load: strategy.Lull, Weight: 2}, {Fault: reconfig.ChangeRoles},
+			{Fault: reconfig.ChangeRoles, Load: strategy.Burst}},
 		Episode: func(d dice, first move) []move {
 			first.Hold.AtLeast = min(d.Elapsed/4, 20*time.Second)
 			return []move{first}

@@ -11,7 +11,7 @@ type Team struct {
 	Claim func(move string) bool
 	// Additional means that another cluster tests the essentials.
 	Additional bool
-	// Light numbers the additional clusters that leave the opening to others, from 1. They play only random episodes.
+	// Light numbers the additional clusters that play only random episodes once the opening is over, from 1.
 	Light int
 	// Dismissed, if not nil, reports whether the workload should end after the current episode.
 	Dismissed func() bool

@@ -119,13 +119,12 @@ func TestScriptsLeaveMostOfTheTimeToTheOpening(t *testing.T) {
 	require.Equal(t, []int{52}, scripts)
 }
 
-func TestALightClusterPlaysOnlyRandomEpisodes(t *testing.T) {
+func TestALightClusterSharesTheOpeningAndThenPlaysOnlyRandomEpisodes(t *testing.T) {
 	faults, err := catalogue.Parse(catalogue.Default)
 	require.NoError(t, err)
 	for light, first := range map[int]string{1: player.CombinationFault, 2: reconfig.ChangeRoles} {
 		claim := func(move string) bool {
-			t.Errorf("it claims %q", move)
-			return true
+			return move == "split vote: split-vote" || move == "forgotten vote: kill-voters"
 		}
 		a := newAdaptive(Spec{Faults: faults, Nodes: 3, Duration: time.Hour, Adaptive: true},
 			Run{Team: Team{Additional: true, Light: light, Claim: claim}})
@@ -133,6 +132,8 @@ func TestALightClusterPlaysOnlyRandomEpisodes(t *testing.T) {
 		for now := time.Second; now < 5*time.Minute; now += 5 * time.Second {
 			played = append(played, a.nextEpisode(now)[0].Fault)
 		}
+		require.ElementsMatch(t, []string{"split-vote", "kill-voters"}, played[:2])
+		played = played[2:]
 		require.Equal(t, first, played[0])
 		slices.Sort(played)
 		require.Equal(t, []string{reconfig.ChangeRoles, player.CombinationFault}, slices.Compact(played))

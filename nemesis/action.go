@@ -45,11 +45,12 @@ type ScriptAction struct {
 	Heal       Event `json:"heal"`
 }
 
-// The names of the actions that resemble no single fault.
+// The names of the actions that no single fault describes.
 const (
 	HoldMessages       = "hold-messages"
 	StopClients        = "stop-clients"
 	RemoveMember       = "remove-member"
+	Terminate          = "terminate"
 	TransferLeadership = "transfer-leadership"
 )
 

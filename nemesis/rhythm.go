@@ -17,10 +17,3 @@ func DrawRhythm(rng Rand) *rhythm {
 
 func (r *rhythm) Downs(turn int) time.Duration { return r[turn%len(r)].Down }
 func (r *rhythm) Ups(turn int) time.Duration   { return r[turn%len(r)].Up }
-
-func (r *rhythm) Both(turn int) time.Duration {
-	if turn%2 == 0 {
-		return r.Downs(turn / 2)
-	}
-	return r.Ups(turn / 2)
-}

@@ -158,4 +158,4 @@ func (p Planned) Steps() script.Script {
 }
 
 // Restarts reports whether the entry's script kills and restarts a node.
-func (p Planned) Restarts() bool { return p.Steps().Has(script.Crashes...) }
+func (p Planned) Restarts() bool { return p.Steps().Has(script.Exits...) }

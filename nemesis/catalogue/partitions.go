@@ -49,7 +49,7 @@ func flapForever(_ context.Context, s *nemesis.Scene, sc *player.Scripted) error
 	}
 	sc.Cast = map[string][]string{"victim": victim}
 	sc.Held = ""
-	sc.More = func(context.Context) []script.Step { return slices.Concat(steps[1:], steps[:1]) }
+	sc.More = func(context.Context) ([]script.Step, error) { return slices.Concat(steps[1:], steps[:1]), nil }
 	return nil
 }
 
@@ -140,7 +140,7 @@ func (c *churn) depose(leader string) []script.Step {
 const longestLeadership = 500 * time.Millisecond
 
 // poll looks for a new leader, and deposes it either at once or after a random delay.
-func (c *churn) poll(ctx context.Context) []script.Step {
+func (c *churn) poll(ctx context.Context) ([]script.Step, error) {
 	wait := script.Step{Form: script.Wait, Time: nemesis.LeaderPollInterval}
 	switch leader, _ := nemesis.CurrentLeader(ctx, c.View); {
 	case leader == "" || slices.Contains(c.deposed, leader):
@@ -149,9 +149,9 @@ func (c *churn) poll(ctx context.Context) []script.Step {
 		c.due = leader
 		wait.Time = nemesis.DrawTime(c.Rand, 0, longestLeadership)
 	default:
-		return append(c.depose(leader), wait)
+		return append(c.depose(leader), wait), nil
 	}
-	return []script.Step{wait}
+	return []script.Step{wait}, nil
 }
 
 // crashBridge leaves one node as the only link between two halves, and crashes it repeatedly.
@@ -194,7 +194,7 @@ func crashForever(_ context.Context, s *nemesis.Scene, sc *player.Scripted) erro
 	}
 	sc.Cast = map[string][]string{"bridge": bridge, "far": far}
 	sc.Held = ""
-	sc.More = func(context.Context) []script.Step { return slices.Clone(steps) }
+	sc.More = func(context.Context) ([]script.Step, error) { return slices.Clone(steps), nil }
 	return nil
 }
 

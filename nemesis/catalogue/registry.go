@@ -28,7 +28,7 @@ var faults = slices.Concat(
 		primitive.StallLeader, crashfault.StallPoint, primitive.KillAllStalled,
 		lateAfterElection, lateAfterRestart, lateAfterSnapshot, lateAfterReconfig, loseResponse, resetConnection,
 	},
-	primitive.Stops,
+	[]nemesis.Fault{primitive.StopLeader, rollingRestart},
 	primitive.Aimed,
 	primitive.MachineFaults,
 	primitive.DiskFaults,

@@ -83,6 +83,8 @@ func (sp scriptPlayer) effect() nemesis.Effect {
 	if may(script.Crashes...) {
 		e.Files = faultspec.FilesUnsynced
 		e.Process = faultspec.ProcessKilled
+	} else if may(script.Terminate) {
+		e.Process = faultspec.ProcessKilled
 	} else if may(script.Pause) {
 		e.Process = faultspec.ProcessPaused
 	}
@@ -111,7 +113,7 @@ func canPlay(s script.Script, c cluster.Cluster) error {
 			return fmt.Errorf("the step %q needs %w", step, err)
 		}
 	}
-	if cluster.TraitsOf(c).Attached != nil && s.Has(script.Crashes...) && s.Has(script.Partitions...) {
+	if cluster.TraitsOf(c).Attached != nil && s.Has(script.Exits...) && s.Has(script.Partitions...) {
 		return fmt.Errorf("a script that both crashes and partitions nodes needs %s", nemesis.OwnNodes)
 	}
 	return nemesis.HasAll(c, s.NodeIDs())

@@ -130,6 +130,28 @@ func (p *player) killAll(ctx context.Context, nodes []string) error {
 	return err
 }
 
+func (p *player) terminate(ctx context.Context, s selected) error {
+	nodes := p.where(s.nodes, func(process *playerProcess) bool { return !process.crashed })
+	if err := p.checkStrikable(ctx, nodes); err != nil {
+		return err
+	}
+	for _, node := range nodes { // the signal would kill a process that has just started, and does not handle it yet
+		if err := p.scene.AwaitResponse(ctx, node); err != nil {
+			return fmt.Errorf("%s is not responding yet: %w", node, err)
+		}
+	}
+	err := p.atOnce(nodes, func(node string, process *playerProcess) error {
+		process.crashed = true
+		process.missed = p.watcher.Watch().Writes
+		a := p.begin(primitive.RollingRestart, node)
+		a.Name = nemesis.Terminate
+		down, states, err := primitive.StopNode(ctx, p.scene.Cluster, node)
+		return p.noteExit(a, down, states, err)
+	})
+	p.fail(err)
+	return err
+}
+
 func (p *player) restart(ctx context.Context, s selected) error {
 	nodes := p.where(s.nodes, func(process *playerProcess) bool { return process.crashed })
 	defer p.noteReturn(nodes...)
@@ -194,8 +216,14 @@ func (p *player) noteReturn(nodes ...string) {
 
 // killNode kills the target of an action.
 func (p *player) killNode(ctx context.Context, a *nemesis.ScriptAction) error {
-	process := p.processes[a.Install.Targets[0]]
 	down, states, err := primitive.KillNodes(ctx, p.scene.Cluster, a.Install.Targets)
+	return p.noteExit(a, down, states, err)
+}
+
+// noteExit records the result of ending the process of an action's target, and returns its error.
+func (p *player) noteExit(a *nemesis.ScriptAction, down *primitive.DeadNodes, states map[string]cluster.ProcessState,
+	err error) error {
+	process := p.processes[a.Install.Targets[0]]
 	if err == nil || process.down == nil { // healing restarts the node in either case
 		process.down = down
 	}

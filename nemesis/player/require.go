@@ -79,7 +79,7 @@ func (p *player) testOfMajority() (liveness.Test, error) {
 	}
 	test := liveness.Test{Scene: p.scene, Connected: connected, Grace: p.lastChange - p.firstChange,
 		Situation: liveness.Situation(nemesis.Without(p.nodes, connected...), absence, connected)}
-	if p.script.Has(script.Crashes...) {
+	if p.script.Has(script.Exits...) {
 		test.Grace += cluster.TraitsOf(p.scene.Cluster).Restart(len(p.nodes))
 	}
 	return test, nil

@@ -39,8 +39,8 @@ type Scripted struct {
 	First []script.Step       // generated steps that precede those of inject
 	// Caller makes the calls of the steps that perform maintenance. The fault must record them.
 	Caller *maintenance.Caller
-	// More, if not nil, generates further steps whenever those of held have run out.
-	More func(ctx context.Context) []script.Step
+	// More, if not nil, generates further steps whenever those of held have run out. An error ends the steps.
+	More func(ctx context.Context) ([]script.Step, error)
 }
 
 // On fills in f as that fault.
@@ -246,7 +246,9 @@ func (f *scriptedFault) proceed(ctx context.Context) error {
 	before := p.cutNow()
 	for {
 		if len(f.queue) == 0 && f.More != nil {
-			f.queue = f.More(ctx)
+			var err error
+			f.queue, err = f.More(ctx)
+			p.fail(err)
 		}
 		if len(f.queue) == 0 {
 			f.Step = nil

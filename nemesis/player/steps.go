@@ -38,6 +38,7 @@ var handlers = map[script.Form]handler{
 	script.WriteLarge:   {(*player).writeLarge, false, []nemesis.Ability{nemesis.ToWait}},
 
 	script.Crash:       {(*player).crash, true, []nemesis.Ability{toRestart}},
+	script.Terminate:   {(*player).terminate, true, []nemesis.Ability{toRestart, nemesis.ToStop}},
 	script.Start:       {(*player).restart, true, nil},
 	script.Pause:       {(*player).pause, true, []nemesis.Ability{nemesis.ToFreeze}},
 	script.Resume:      {(*player).unpause, true, nil},

@@ -11,49 +11,25 @@ import (
 	"coup/nemesis"
 )
 
-// stopping fills in f so that it stops nodes with SIGTERM, one at a time and in the order that choose returns. Each
-// node restarts and catches up before the next is stopped.
-func stopping(choose func(s *nemesis.Scene) []string, f nemesis.Fault) nemesis.Fault {
-	f.Class, f.Groups, f.KeepsQuorum, f.Minimum, f.RealNodes, f.Uses = nemesis.ClassProcess, []string{"process", "stop"}, true, 3,
-		true, []nemesis.Ability{nemesis.ToStop}
+// RollingRestart is the name of the fault that stops each node in turn.
+const RollingRestart = "rolling-restart"
+
+// Stopping fills in f as a fault that stops one node at a time with SIGTERM.
+func Stopping(f nemesis.Fault) nemesis.Fault {
+	f.Class, f.Groups, f.Uses = nemesis.ClassProcess, []string{"process", "stop"}, []nemesis.Ability{nemesis.ToStop}
+	f.KeepsQuorum, f.Minimum, f.RealNodes = true, 3, true
 	f.Proof = "the process has exited on request; after healing, it runs with a new PID"
-	f.Do = func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-		nodes := choose(s)
-		// A process that has just started does not handle SIGTERM yet and would be killed by it, so wait until it
-		// responds.
-		if err := s.AwaitResponse(ctx, nodes[0]); err != nil {
-			return nil, nemesis.Skipped(fmt.Errorf("%s is not responding yet: %w", nodes[0], err))
-		}
-		if err := nemesis.Claim(s.View, nemesis.ResourcesOf(nemesis.TheProcess, nodes)...); err != nil {
-			return nil, nemesis.Skipped(err)
-		}
-		r := nemesis.Compose(s.Cluster)
-		r.Rests = nemesis.DrawRhythm(s.Rand).Both
-		down, after, err := StopNode(ctx, s.Cluster, nodes[0]) // at most one node is down at a time
-		r.Failure = err
-		if len(nodes) > 1 { // a single node is stopped once
-			r.Step = func(ctx context.Context) (err error) { // each step restarts the stopped node or stops the next one
-				if r.Turn%2 == 0 {
-					down, _, err = StopNode(ctx, s.Cluster, nodes[r.Turn/2%len(nodes)])
-					return err
-				}
-				if back := down.Heal(ctx); back.Result != nemesis.ResultHealed {
-					return fmt.Errorf("%v: %s", back.Targets, back.Reason)
-				}
-				return s.AwaitCaughtUp(ctx, down.targets[0])
-			}
-		}
-		return r.Then(func(ctx context.Context, healed *nemesis.Outcome) error {
-			if *healed = down.Heal(ctx); healed.Result == nemesis.ResultHealed {
-				healed.Targets = nodes
-			}
-			return nil
-		}), nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: nodes, Processes: after}.Unless(err)
-	}
 	return f
 }
 
-func inTurn(s *nemesis.Scene) []string { return nemesis.Shuffled(nemesis.IDs(s.Cluster), s.Rand) }
+// ClaimStop claims the processes of nodes, once the first of them responds. A process that has just started does not
+// handle SIGTERM yet, and would be killed by it.
+func ClaimStop(ctx context.Context, s *nemesis.Scene, nodes []string) error {
+	if err := s.AwaitResponse(ctx, nodes[0]); err != nil {
+		return fmt.Errorf("%s is not responding yet: %w", nodes[0], err)
+	}
+	return nemesis.Claim(s.View, nemesis.ResourcesOf(nemesis.TheProcess, nodes)...)
+}
 
 // StopNode stops a node gracefully and verifies that it has exited.
 func StopNode(ctx context.Context, c cluster.Cluster, id string) (*DeadNodes, map[string]cluster.ProcessState, error) {
@@ -75,10 +51,18 @@ func stopNodes(ctx context.Context, c cluster.Cluster,
 	return d, after, slices.Contains(clean, true), cmp.Or(err, errors.Join(failures...))
 }
 
-// Stops lists the faults that stop nodes gracefully.
-var Stops = []nemesis.Fault{
-	stopping(nemesis.TheLeader, nemesis.Fault{Name: "stop-leader", Role: nemesis.Role{Is: nemesis.RoleLeader, Did: "stopped"},
-		Summary: "stop the leader with SIGTERM; it restarts later"}),
-	stopping(inTurn, nemesis.Fault{Name: "rolling-restart",
-		Summary: "stop and restart the nodes in turn with SIGTERM; each catches up before the next is stopped"}),
+// StopLeader is the fault stop-leader.
+var StopLeader = Stopping(nemesis.Fault{Name: "stop-leader", Do: stopLeader,
+	Role:    nemesis.Role{Is: nemesis.RoleLeader, Did: "stopped"},
+	Summary: "stop the leader with SIGTERM; it restarts later"})
+
+func stopLeader(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
+	targets := nemesis.TheLeader(s)
+	if err := ClaimStop(ctx, s, targets); err != nil {
+		return nil, nemesis.Skipped(err)
+	}
+	down, after, err := StopNode(ctx, s.Cluster, targets[0])
+	active := nemesis.Compose(s.Cluster, down)
+	active.Failure = err
+	return active, nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: targets, Processes: after}.Unless(err)
 }

@@ -47,7 +47,8 @@ func upgradeTo(name string) nemesis.Fault {
 		Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 			u := &upgraded{Cluster: s.Cluster, scene: s,
 				processes: s.Cluster.(cluster.Upgrader), to: name,
-				nodes: inTurn(s), first: map[string]string{}, runs: map[string]nemesis.Binary{}}
+				nodes: nemesis.Shuffled(nemesis.IDs(s.Cluster), s.Rand),
+				first: map[string]string{}, runs: map[string]nemesis.Binary{}}
 			u.By, u.Rests = u.Executor, nemesis.DrawRhythm(s.Rand).Ups
 			for _, node := range u.nodes {
 				if u.processes.Switched(node) { // an earlier upgrade could not be rolled back

@@ -416,7 +416,7 @@ func TestFloodLeaderMakesTheMajorityNeedTheFormerLeader(t *testing.T) {
 
 func TestConcurrentReconfigEndsWithAnEpisodeOfRoleChanges(t *testing.T) {
 	victims := 0
-	for seed := range uint64(5) {
+	for seed := range uint64(20) {
 		synctest.Test(t, func(t *testing.T) {
 			installed, _ := newRoleStore(t, 5, "joint", "", seed).inject(reconfig.ConcurrentReconfig, seed, 0)
 			if slices.ContainsFunc(installed.Membership.Failures, func(f membership.Failure) bool { return f.Follower }) {
@@ -424,7 +424,7 @@ func TestConcurrentReconfigEndsWithAnEpisodeOfRoleChanges(t *testing.T) {
 			}
 		})
 	}
-	require.Greater(t, victims, 2)
+	require.Greater(t, victims, 5)
 }
 
 func TestChangeRolesOftenRestartsItsVictimAfterTheHealing(t *testing.T) {

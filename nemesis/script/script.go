@@ -72,6 +72,7 @@ const (
 	WriteLarge   Form = "write COUNT large values to NODE"
 
 	Crash       Form = "crash NODES"
+	Terminate   Form = "terminate NODES"
 	Start       Form = "start NODES"
 	Pause       Form = "pause NODES"
 	Resume      Form = "resume NODES"
@@ -122,16 +123,17 @@ const (
 
 // Forms lists all forms. A line has the first one that matches it.
 var Forms = []Form{Choose, Isolate, Partition, Cut, Drop, DropTo, Separate, Elect, HealAll, Heal, StopClients,
-	StartClients, SetLoad, Flood, Fill, WriteLarge, Crash, Start, Pause, Resume, CrashAt, CrashAgain, CrashSynced, StallAt,
-	ShiftClock, ScaleClock, SlowSyncs, Repair, Remove, Add, Transfer, Hold, HoldTransfer, LoseResponses, Release, Maintain,
-	MaintainEvery, Queue, StopMaintenance, Call, BeginCall, WaitInCall, WaitForWork, WaitForQuiet, Wait, WaitBetween, At,
-	AwaitLeader, AwaitLeads, AwaitCatchUp, AwaitTimeout, AwaitResponse, AwaitSnapshots, AwaitWrites, AwaitHit,
-	RequireWrite, RequireCatchUp}
+	StartClients, SetLoad, Flood, Fill, WriteLarge, Crash, Terminate, Start, Pause, Resume, CrashAt, CrashAgain,
+	CrashSynced, StallAt, ShiftClock, ScaleClock, SlowSyncs, Repair, Remove, Add, Transfer, Hold, HoldTransfer,
+	LoseResponses, Release, Maintain, MaintainEvery, Queue, StopMaintenance, Call, BeginCall, WaitInCall, WaitForWork,
+	WaitForQuiet, Wait, WaitBetween, At, AwaitLeader, AwaitLeads, AwaitCatchUp, AwaitTimeout, AwaitResponse,
+	AwaitSnapshots, AwaitWrites, AwaitHit, RequireWrite, RequireCatchUp}
 
-// The forms that cut links, those that kill nodes, those that Repair undoes, and those that StopMaintenance ends.
+// The forms that cut links, those that kill nodes, and those that Start, Repair and StopMaintenance undo.
 var (
 	Partitions  = []Form{Isolate, Partition, Cut, Drop, DropTo, Separate, Elect}
 	Crashes     = []Form{Crash, CrashAt, CrashSynced}
+	Exits       = append([]Form{Terminate}, Crashes...)
 	Breakages   = []Form{ShiftClock, ScaleClock, SlowSyncs}
 	Repetitions = []Form{Maintain, MaintainEvery, Queue}
 )

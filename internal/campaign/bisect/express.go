@@ -29,6 +29,7 @@ var equivalents = map[string][]string{
 	"kill-node":            {"crash TARGET as node"},
 	"kill":                 {"crash TARGET as victim"},
 	"kill-all":             {"crash all"},
+	"stop-leader":          {"terminate leader as old"},
 	"isolate-leader":       {"isolate leader as old"},
 	"isolate-follower":     {"isolate follower as lagging"},
 	"isolate":              {"isolate TARGET as victim"},

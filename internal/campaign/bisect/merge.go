@@ -174,7 +174,7 @@ var undoing = []struct {
 }{
 	{script.Partitions, []script.Form{script.Heal, script.HealAll}, script.Step{Form: script.HealAll}},
 	{[]script.Form{script.Pause}, []script.Form{script.Resume}, script.Step{Form: script.Resume, Nodes: allNodes}},
-	{script.Crashes, []script.Form{script.Start}, script.Step{Form: script.Start, Nodes: allNodes}},
+	{script.Exits, []script.Form{script.Start}, script.Step{Form: script.Start, Nodes: allNodes}},
 	{script.Breakages, []script.Form{script.Repair}, script.Step{Form: script.Repair, Nodes: allNodes}},
 	{[]script.Form{script.Hold, script.LoseResponses}, []script.Form{script.Release}, script.Step{Form: script.Release}},
 	{script.Repetitions, []script.Form{script.StopMaintenance}, script.Step{Form: script.StopMaintenance}},

@@ -536,25 +536,43 @@ func TestStopsAreProvenAndHealed(t *testing.T) {
 				}
 				return dead
 			}
-			require.Equal(t, out.Targets[:1], down())
+			stopped := down()
+			require.Len(t, stopped, 1)
 			r := in.(nemesis.Periodic)
 			require.Equal(t, fault.Name == "rolling-restart", r.Rest() > 0)
-			for i := range 7 * (len(out.Targets) - 1) / 4 {
+			for range 7 * (len(out.Targets) - 1) / 4 {
 				r.Act(t.Context())
 				require.Empty(t, down())
 				r.Act(t.Context())
-				require.Equal(t, []string{out.Targets[(i+1)%5]}, down())
+				require.Len(t, down(), 1)
+				stopped = append(stopped, down()...)
 			}
+			require.ElementsMatch(t, out.Targets, stopped[:len(out.Targets)])
 			healed := in.Heal(t.Context())
 			require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 			require.Empty(t, healed.Reason)
 			require.True(t, e.Whole())
+			if len(stopped) > 1 {
+				require.Len(t, healed.Parts, len(stopped), "each stop has its own record")
+			}
 
 			e.Pretends = []string{"stop"}
 			_, out = fault.Install(t.Context(), e, asking{leaders{"n2"}, memberOperator{e}}, random(1))
 			require.Equal(t, nemesis.ResultIndeterminate, out.Result)
 		})
 	}
+}
+
+// Catches a second stop while the first node is still away, which would cost the quorum that the fault claims to keep.
+func TestARollingRestartEndsAtANodeThatDoesNotCatchUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := elect(t, 5)
+		in, _ := named("rolling-restart").Install(t.Context(), e, asking{leaders{"n2"}, memberOperator{e}}, random(1))
+		e.mute = time.Now().Add(time.Hour)
+		in.(nemesis.Periodic).Act(t.Context())
+		require.Negative(t, in.(nemesis.Periodic).Rest())
+		require.NotEmpty(t, in.Heal(t.Context()).StepError())
+	})
 }
 
 // Catches a recipe that leaves a different cluster than it specifies, and a step that counts as done but is not.

@@ -43,7 +43,7 @@ const (
 	idleCost = 0.3
 	// servingShare is what the workload costs under faults, as a share of its cost without them. Outages save more than
 	// bursts add.
-	servingShare = 0.65
+	servingShare = 0.75
 	// restartsEvery is how often the restarts of the default run have cost as much as the first start, which also
 	// creates the network and the data.
 	restartsEvery = 12 * time.Second

@@ -104,6 +104,8 @@ func (g *searching) adjust() {
 	case !g.Grows:
 	case slices.ContainsFunc(g.attempts, func(a *attempt) bool { return a.member.outside() != nil }):
 		g.dismissAll()
+	case !g.growth.until.IsZero() && g.growth.until.Sub(g.Now()) <= windDownTime: // a slow start delays their own end
+		g.dismissAll()
 	case slices.ContainsFunc(g.attempts, g.isInTransition):
 		g.growth.changed = g.Now()
 	case g.Now().Sub(g.growth.changed) < settleTime:

@@ -38,8 +38,8 @@ func TestHowManyClustersAMachineCarries(t *testing.T) {
 	}{
 		"two idle CPUs":          {smallStore, Room{CPUs: 2, Idle: 1.4}, 5},
 		"one of them is busy":    {smallStore, Room{CPUs: 2, Idle: 0.4}, 0},
-		"four CPUs, one is busy": {smallStore, Room{CPUs: 4, Idle: 2.4}, 10},
-		"a quota on a big host":  {smallStore, Room{CPUs: 1, Idle: 15}, 2},
+		"four CPUs, one is busy": {smallStore, Room{CPUs: 4, Idle: 2.4}, 9},
+		"a quota on a big host":  {smallStore, Room{CPUs: 1, Idle: 15}, 1},
 		"half a CPU":             {smallStore, Room{CPUs: 0.5, Idle: 15}, 0},
 		"little memory":          {smallStore, Room{CPUs: 8, Idle: 7.5, Memory: 400 << 20}, 1},
 		"the budget of two CPUs": {Measurement{Memory: 300 << 20}, Room{CPUs: 2, Idle: 2, Memory: 64 << 30}, 3},
@@ -81,7 +81,7 @@ func TestTheUsageUnderFaultsIsRecent(t *testing.T) {
 }
 
 // roomForTwo has no room for a third additional cluster of smallStore, although its idle CPUs do not change.
-var roomForTwo = Room{CPUs: 1.2, Idle: 0.7}
+var roomForTwo = Room{CPUs: 1.3, Idle: 0.75}
 
 // A fakeTeam runs clusters that take their duration in virtual time.
 type fakeTeam struct {
@@ -226,7 +226,7 @@ func TestTheFirstClusterOfATeamIsTheRunAsPlanned(t *testing.T) {
 func TestMostAdditionalClustersAreLightAndAllHaveTheirOwnSettings(t *testing.T) {
 	f := &fakeTeam{scripts: true, room: func(time.Duration) Room { return Room{CPUs: 2, Idle: 1.4} }}
 	require.Equal(t, record.Pass, f.do(t).Report.Verdict)
-	require.ElementsMatch(t, []int{0, 0, 1, 2, 3, 4}, f.lights)
+	require.ElementsMatch(t, []int{0, 0, 1, 2, 3}, f.lights)
 	var rates []float64
 	settings := map[string]bool{}
 	for number := range len(f.setups) {
@@ -234,7 +234,7 @@ func TestMostAdditionalClustersAreLightAndAllHaveTheirOwnSettings(t *testing.T) 
 		rates = append(rates, o.Rate)
 		settings[o.Varied[0]] = true
 	}
-	require.Equal(t, []float64{200, 100, 100, 100, 100, 100}, rates)
+	require.Equal(t, []float64{200, 100, 100, 100, 100}, rates)
 	require.Greater(t, len(settings), 1)
 }
 
@@ -456,6 +456,14 @@ func TestTheLoadIsNotJudgedWhileClustersStart(t *testing.T) {
 	f := &fakeTeam{starves: time.Second, neverWarm: true}
 	f.do(t)
 	require.InDelta(t, transitionTime+settleTime, f.ranFor[3], float64(2*time.Second))
+}
+
+func TestAClusterThatStartsLateStillEndsInTime(t *testing.T) {
+	f := &fakeTeam{ends: func(number int, _ *checker.Report, _ string) time.Duration {
+		return time.Duration(number) * time.Minute
+	}}
+	f.do(t)
+	require.InDelta(t, time.Minute-windDownTime, f.ranFor[2], float64(time.Second))
 }
 
 // Catches additional clusters that overload a slow system, or that take each other's start for its limit.

@@ -33,6 +33,8 @@ type Observation struct {
 	FirstIndex uint64 `json:"first_index,omitempty"`
 	LastIndex  uint64 `json:"last_index,omitempty"`
 	LastTerm   uint64 `json:"last_term,omitempty"`
+	// Restored means that those bounds show that the node has caught up from a snapshot since its last response.
+	Restored bool `json:"restored,omitempty"`
 	// StateAt is the position that State belongs to, if that is not Applied: an earlier index, or a revision.
 	StateAt uint64 `json:"state_at,omitempty"`
 	// Wiped counts how often the node's disk has been emptied or rolled back, each time after the node was verified not

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"coup/internal/format"
+	"coup/internal/judge/actions"
 )
 
 // mostChanges is the maximum number of requests that changesBefore lists.
@@ -41,20 +42,26 @@ func changesBefore(r Record, s Symptom) string {
 // absences returns a clause for each node that a proven action kept from its peers at a time.
 func (r Record) absences(at time.Duration) (clauses []string) {
 	for _, a := range r.Actions {
-		if !a.Proven || a.EndUnknown || at < a.From || at > a.To {
-			continue
-		}
 		for _, node := range a.Nodes {
-			switch {
-			case slices.Contains(a.Killed, node):
-				clauses = append(clauses, node+" was down")
-			case slices.Contains(a.Paused, node):
-				clauses = append(clauses, node+" was paused")
-			case a.Severs && a.Isolates(node):
-				clauses = append(clauses, node+" was partitioned")
+			if how := absence(a, node, at); how != "" {
+				clauses = append(clauses, node+" was "+how)
 			}
 		}
 	}
 	slices.Sort(clauses)
 	return slices.Compact(clauses)
+}
+
+// absence returns how an action was proven to keep a node from its peers at a time, or "" if it was not.
+func absence(a actions.Action, node string, at time.Duration) string {
+	switch {
+	case !a.Proven || a.EndUnknown || at < a.From || at > a.To:
+	case slices.Contains(a.Killed, node):
+		return "down"
+	case slices.Contains(a.Paused, node):
+		return "paused"
+	case a.Severs && a.Isolates(node):
+		return "partitioned"
+	}
+	return ""
 }

@@ -6,6 +6,7 @@
 package diagnosis
 
 import (
+	"iter"
 	"slices"
 	"time"
 
@@ -19,6 +20,10 @@ type Record struct {
 	Observations []record.Observation
 	Ops          []history.Op
 	Actions      []actions.Action
+	Incidents    []record.Incident
+	Members      []string // the initial nodes
+	// Log returns the lines that a node logged during a span, if their times are known.
+	Log func(node string, during record.Span) iter.Seq2[time.Duration, string]
 }
 
 // A Symptom is an anomaly with the period of its evidence.
@@ -50,11 +55,13 @@ const (
 // A derivation returns one sentence about a symptom, or "" if the record does not support it.
 type derivation func(Record, Symptom) string
 
+// The terminal may have room for only the first few sentences, so those that tell mechanisms apart come first.
 var (
-	outageDerivations = []derivation{leadershipInOutage, nodeInOutage, laggingNode, logsWithoutLeader,
+	outageDerivations = []derivation{leadershipInOutage, nodeInOutage, laggingNode, snapshotOfNode, logsWithoutLeader,
 		changesBefore}
-	anomalyDerivations = []derivation{repeatedWrite, roleOfNode, returnOfNode, writeAtDeposedLeader,
-		electionWithOlderLog, laterReads, termOfWrite, restartsBetweenLeaders}
+	anomalyDerivations = []derivation{repeatedWrite, changeBehindMismatch, failureOfWrite, restartsAfterWrite,
+		snapshotOfNode, earlierReadOfNode, roleOfNode, returnOfNode, absenceDuringWrite, writeAtDeposedLeader,
+		electionWithOlderLog, unseenWrite, otherReads, laterWriteAtNode, termOfWrite, restartsBetweenLeaders}
 )
 
 // Facts returns sentences on the state of the cluster during a symptom, the most telling first.
@@ -66,8 +73,9 @@ func (r Record) Facts(s Symptom) (facts []string) {
 	if s.Outage {
 		derivations = outageDerivations
 	}
+	r = r.withoutShards()
 	for _, derive := range derivations {
-		if fact := derive(r.withoutShards(), s); fact != "" {
+		if fact := derive(r, s); fact != "" {
 			facts = append(facts, fact)
 		}
 	}

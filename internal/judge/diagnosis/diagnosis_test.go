@@ -236,7 +236,9 @@ func TestASnapshotIsRecognizedByItsEffect(t *testing.T) {
 		w.Observe([]status{withLog(leads("n1", 0, 3), 0, 1, 100, 3), withLog(follows("n2", 0, 3), 0, 1, 100, 3)})
 		leader := withLog(leads("n1", 0, 3), 0, leaderFirst, 900, 3)
 		w.Observe([]status{leader, silent("n2", 0)})
-		w.Observe([]status{leader, withLog(follows("n2", 0, 3), 0, firstAfter, 900, 3)})
+		round := []status{leader, withLog(follows("n2", 0, 3), 0, firstAfter, 900, 3)}
+		w.Observe(round)
+		require.Equal(t, []bool{false, w.Installed}, []bool{round[0].Restored, round[1].Restored})
 		return w.Installed
 	}
 	require.True(t, installed(800, 850))

@@ -55,16 +55,6 @@ func describeLeadership(l leadership, at time.Duration) string {
 	return fmt.Sprintf("%s had led %s for %s", o.Node, termName(o.Term), format.Latency(min(at, l.until)-o.Time))
 }
 
-// restartedBetween reports whether coup started a node that it had killed between two times.
-func (r Record) restartedBetween(node string, from, to time.Duration) bool {
-	for _, a := range r.Actions {
-		if slices.Contains(a.Killed, node) && from < a.To && a.To <= to {
-			return true
-		}
-	}
-	return false
-}
-
 // returnOfNode says how recently the node that showed an anomaly had come back to the cluster.
 func returnOfNode(r Record, s Symptom) string {
 	if len(s.Nodes) == 0 || s.Kind == record.AnomalyCannotRestart || s.Kind == record.AnomalyTwoLeaders {

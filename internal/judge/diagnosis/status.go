@@ -70,6 +70,13 @@ func (r Record) Elections() (won []record.Observation) {
 	return won
 }
 
+// electionsDuring returns those of [Record.Elections] that were first seen within a span.
+func (r Record) electionsDuring(span record.Span) []record.Observation {
+	return slices.DeleteFunc(r.Elections(), func(o record.Observation) bool {
+		return o.Time < span.From || o.Time > span.To
+	})
+}
+
 // lastStatus returns the last status with which a node had responded by a time. It is zero if there is none.
 func (r Record) lastStatus(node string, at time.Duration) record.Observation {
 	for _, o := range slices.Backward(r.Observations) {

@@ -3,6 +3,7 @@ package failure
 import (
 	"bytes"
 	"hash/maphash"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -117,6 +118,39 @@ func (l Logs) eachLine(node string, faults []*fault, visit func(line []byte, las
 			return true
 		})
 	}
+}
+
+// during returns the lines that a node logged within a span, with their times. It skips those without a time.
+func (l Logs) during(node string, span record.Span) iter.Seq2[time.Duration, string] {
+	return func(yield func(time.Duration, string) bool) {
+		if l.Dir == nil || l.Clock.IsZero() {
+			return
+		}
+		more := true
+		for _, name := range nodelog.Logs(l.Dir) {
+			if owner, _ := nodelog.Owner(name); owner != node || !more {
+				continue
+			}
+			l.read(name, 0, func(line nodelog.Entry) bool {
+				at, dated := l.timeOf(line)
+				if dated && span.From <= at && at <= span.To {
+					more = yield(at, line.Text)
+				}
+				return more && (line.At.IsZero() || at <= span.To) // a stream is in order
+			})
+		}
+	}
+}
+
+// timeOf returns when a line arrived or, if it is in no stream, its timestamp.
+func (l Logs) timeOf(line nodelog.Entry) (at time.Duration, dated bool) {
+	switch {
+	case !line.At.IsZero():
+		return line.At.Sub(l.Clock), true
+	case l.Time == nil:
+		return 0, false
+	}
+	return l.Time(line.Text[:min(len(line.Text), 256)])
 }
 
 // isMarked reports whether Sizes covers a log.

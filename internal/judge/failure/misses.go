@@ -129,32 +129,6 @@ func (m misses) ofCollection(ops []*history.Op) (found []*miss) {
 	return found
 }
 
-// registerValues returns the value that an operation found in a register, and the one that it may have written. Each is
-// nil if there is none.
-func registerValues(op *history.Op) (found, written history.Value) {
-	switch in := op.In.(type) {
-	case history.Pair:
-		found, written = history.Int(in[0]), history.Int(in[1])
-	case history.Change:
-		found, written = in.Old, in.New
-	}
-	switch op.F {
-	case history.Read:
-		found = cmp.Or[history.Value](op.Out, history.Absent{})
-	case history.Write:
-		written = op.In
-	case history.Delete:
-		written = history.Absent{}
-	}
-	switch op.Outcome {
-	case history.Fail:
-		return op.Held, nil
-	case history.Info:
-		return nil, written
-	}
-	return found, written
-}
-
 // mostSkipped is how many of the writes that one read of a register missed are examined.
 const mostSkipped = 100
 
@@ -166,7 +140,7 @@ func (m misses) ofRegister(ops []*history.Op) (all []*miss) {
 	begun, done, seen := times{}, times{history.Absent{}: -1}, times{}
 	repeated := map[history.Value]bool{}
 	for _, op := range ops {
-		if _, value := registerValues(op); value != nil {
+		if _, value := op.RegisterValues(); value != nil {
 			_, repeated[value] = done[value]
 			if begun[value], done[value] = op.Invoke, max(done[value], op.Return); op.Outcome == history.OK {
 				writes = append(writes, op)
@@ -174,7 +148,7 @@ func (m misses) ofRegister(ops []*history.Op) (all []*miss) {
 		}
 	}
 	for _, op := range ops {
-		if value, _ := registerValues(op); value != nil && !repeated[value] {
+		if value, _ := op.RegisterValues(); value != nil && !repeated[value] {
 			if seen[value] = op.Invoke; op.F == history.Read {
 				m.fresh[op.Node] = max(m.fresh[op.Node], begun[value])
 				m.reads[op.Node] = append(m.reads[op.Node], sighting{op, begun[value]})
@@ -186,14 +160,14 @@ func (m misses) ofRegister(ops []*history.Op) (all []*miss) {
 	}
 	gone := map[history.Value]*miss{} // by the value that was found instead
 	for _, op := range ops {
-		value, _ := registerValues(op)
+		value, _ := op.RegisterValues()
 		since, written := done[value]
 		if !written {
 			continue
 		}
 		one, newer := miss{known: history.Never}, after(writes, since)
 		for _, w := range newer[:min(len(newer), mostSkipped)] {
-			if _, skipped := registerValues(w); w.Return < op.Invoke {
+			if _, skipped := w.RegisterValues(); w.Return < op.Invoke {
 				one.write, one.known, one.good = w, min(one.known, w.Return), max(one.good, w.Return, seen[skipped])
 			}
 		}

@@ -12,7 +12,8 @@ import (
 )
 
 func (r Run) record() diagnosis.Record {
-	return diagnosis.Record{Observations: r.Observations, Ops: r.Ops, Actions: r.Actions}
+	return diagnosis.Record{Observations: r.Observations, Ops: r.Ops, Actions: r.Actions,
+		Incidents: r.Incidents, Members: r.Members, Log: r.Logs.during}
 }
 
 // facts returns the symptom in the form that package diagnosis explains.
@@ -53,11 +54,18 @@ func (s *symptom) tell(f *checker.Failure, run Run) {
 	if s.Hint != "" {
 		f.Hint = s.Hint
 	}
+	missing := run.record().MissingMember(facts)
 	if len(f.Suspects) == 0 {
+		if missing != "" {
+			f.Observed = slices.Insert(f.Observed, 0, missing)
+		}
 		return
 	}
 	if trigger, found := diagnosis.Trigger(s.origin().parts(run.Actions), facts); found && trigger.Within != "" {
 		f.Suspects[0].Action, f.Suspects[0].ActionAt = run.record().Describe(trigger), trigger.Begun
+	}
+	if missing != "" { // the suspect and the cause stay, because known failures list them
+		f.Suspects[0].Action = missing + " " + SuspectText(f.Suspects[0])
 	}
 }
 

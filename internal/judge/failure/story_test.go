@@ -1,7 +1,9 @@
 package failure
 
 import (
+	"fmt"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -10,6 +12,7 @@ import (
 	"coup/checker/progress"
 	"coup/checker/record"
 	"coup/cluster"
+	"coup/cluster/nodelog"
 	"coup/history"
 	"coup/history/membership"
 	"coup/internal/judge/actions"
@@ -146,4 +149,33 @@ func TestAMissedDeadlineIsExplainedByItsWait(t *testing.T) {
 	f := Group([]record.Reason{missed}, run)[0]
 	require.Equal(t, []any{diagnosis.StuckLeader, 10 * time.Second}, []any{f.Mechanism, f.Moment})
 	require.Equal(t, []string{"n1 kept leading term 3, and no node began a later term."}, f.Observed)
+}
+
+func TestAnOutageIsExplainedByTheExitOfAMember(t *testing.T) {
+	run := Run{Members: []string{"n1", "n2", "n3"}, Events: isolationOfN1(1, 10, 50)}
+	reasons := []record.Reason{outageBetween(10, 40)}
+	without := Group(reasons, run)[0]
+	run.Incidents = []record.Incident{{Kind: record.IncidentExit, Node: "n3", At: 6 * time.Second,
+		Exit: &record.Exit{Status: "exit status 0"}}}
+	f := Group(reasons, run)[0]
+	const exit = "n3 exited by itself at 6.0s (exit status 0) and stayed down."
+	require.Equal(t, exit+" "+SuspectText(without.Suspects[0]), SuspectText(f.Suspects[0]))
+	require.Equal(t, identityOf(without), identityOf(f))
+	run.Events = nil
+	require.Equal(t, []string{exit}, Group(reasons, run)[0].Observed)
+}
+
+func TestOnlyASnapshotBeforeTheSymptomIsQuoted(t *testing.T) {
+	clock := time.Unix(1000, 0)
+	line := func(at time.Duration, index int) string {
+		return fmt.Sprintf("%d\t1\tnode.log\tinstalled snapshot %d\n", clock.Add(at*time.Second).UnixMicro(), index)
+	}
+	logs := fstest.MapFS{
+		"nodes/n1/" + nodelog.StreamFile: {Data: []byte(line(8, 1))},
+		"nodes/n2/" + nodelog.StreamFile: {Data: []byte(line(7, 2) + line(11, 3))},
+	}
+	reason := record.Anomaly{Kind: record.AnomalyMissedWrite, Nodes: []string{"n2"}, Since: 5 * time.Second,
+		At: 10 * time.Second}.Reason(record.Violation, "A read is stale.")
+	f := Group([]record.Reason{reason}, Run{Logs: Logs{Dir: logs, Clock: clock}})[0]
+	require.Equal(t, []string{"n2 had logged `installed snapshot 2` 3.0s earlier."}, f.Observed)
 }

@@ -47,7 +47,7 @@ func (m *monitor) saw(round []record.Observation) (news []record.Observation, le
 		if o.Error == "" && o.Role != "" && o.Role != roleLeader {
 			m.followed[o.Node] = o.Asked
 		}
-		if known && !m.reset && !diverging && same(before, o) {
+		if known && !m.reset && !diverging && !o.Restored && same(before, o) {
 			continue
 		}
 		news = append(news, o)

@@ -152,6 +152,22 @@ func TestARemovedNodeIsNotALeader(t *testing.T) {
 }
 
 // Catches replicas that differ only for a while, between two changes of role, and are never recorded.
+func TestMonitorRecordsTheInstallationOfASnapshot(t *testing.T) {
+	m := newMonitor()
+	see := func(first, last uint64) []record.Observation {
+		leader, behind := leading("n1", 1, 900), follower("n2", "n1", 1, last)
+		leader.FirstIndex, leader.LastIndex = 800, 900
+		behind.FirstIndex, behind.LastIndex = first, last
+		news, _ := m.saw([]record.Observation{leader, behind})
+		return news
+	}
+	require.Len(t, see(1, 100), 2)
+	news := see(850, 900)
+	require.Len(t, news, 1)
+	require.True(t, news[0].Restored)
+	require.Empty(t, see(850, 900))
+}
+
 func TestMonitorRecordsDivergentReplicasOnce(t *testing.T) {
 	m := newMonitor()
 	see := func(index1 uint64, hash1 record.StateHash, index2 uint64, hash2 record.StateHash) []record.Observation {

@@ -17,7 +17,6 @@ import (
 
 	"coup/internal/command/cli"
 	"coup/internal/results/report"
-	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
 	"coup/raftlab/tracecheck/runlog"
 	"coup/raftnode/actionlog"
@@ -77,7 +76,11 @@ func (f *diagramFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return cli.Usage(err)
 	}
-	actions, err := f.read(cmd, args, &view)
+	most := 0
+	if !slices.Contains(listings, strings.ToLower(format)) {
+		most = actionlog.MaxDrawn + 1 // enough for the error
+	}
+	actions, view, err := f.read(cmd.ErrOrStderr(), args, view, most)
 	if err != nil {
 		return cli.Usage(err)
 	}
@@ -98,35 +101,48 @@ func (f *diagramFlags) run(cmd *cobra.Command, args []string) error {
 	return os.WriteFile(f.out, drawn.Bytes(), 0o644)
 }
 
-// read loads the actions of the run or files named by args. For a run without --from or --to, it sets view to the
-// period around the main violation or, if there is none, to the first mostUnasked actions.
-func (f *diagramFlags) read(cmd *cobra.Command, args []string, view *actionlog.View) ([]actionlog.Action, error) {
-	name := cli.RunArgument(args)
-	if info, err := os.Stat(name); len(args) > 1 || err == nil && !info.IsDir() {
-		return readActions(args, cmd.ErrOrStderr())
-	}
-	dir, err := cli.FindSingleRun(f.results, name)
+// read loads what a view needs of the run or files named by args, for at most that many shown actions unless most is 0.
+// For a run without --from or --to, it narrows the view to the period around the main violation or, if there is none,
+// to the first mostUnasked actions.
+func (f *diagramFlags) read(warn io.Writer, args []string, view actionlog.View,
+	most int) ([]actionlog.Action, actionlog.View, error) {
+	source, dir, err := f.open(args)
 	if err != nil {
-		return nil, err
+		return nil, view, err
 	}
-	actions, outside, err := runlog.Actions(dir)
-	if err != nil {
-		return nil, err
-	}
-	if outside {
-		fmt.Fprintln(cmd.ErrOrStderr(),
+	if source.Outside {
+		fmt.Fprintln(warn,
 			"coup: the run has no action logs, so only external observations are drawn. raftnode writes them with --action-log")
 	}
-	if f.from == "" && f.to == "" {
+	if dir != "" && f.from == "" && f.to == "" {
 		if at := report.Foremost(dir); at > 0 {
 			view.Since, view.Until = report.Around(at)
-		} else if first := len(view.Of(actions)); first > mostUnasked {
-			view.To = view.Of(actions)[mostUnasked-1].Number
-			fmt.Fprintf(cmd.ErrOrStderr(), "coup: showing the first %d of %d actions: use --from and --to to choose others\n",
-				mostUnasked, first)
+		} else {
+			most = mostUnasked
 		}
 	}
-	return actions, nil
+	actions, view := view.Excerpt(source.Actions, most)
+	for _, path := range source.Torn {
+		fmt.Fprintf(warn, "coup: %s: the last line is incomplete and was skipped\n", path)
+	}
+	if most == mostUnasked && view.To > 0 {
+		fmt.Fprintf(warn, "coup: showing the first %d actions: use --from and --to to choose others\n", most)
+	}
+	return actions, view, source.Err
+}
+
+// open returns the actions of the run or files named by args. dir is the run's directory, or "" for files.
+func (f *diagramFlags) open(args []string) (source *runlog.Source, dir string, err error) {
+	name := cli.RunArgument(args)
+	if info, err := os.Stat(name); len(args) > 1 || err == nil && !info.IsDir() {
+		return runlog.OpenFiles(args), "", nil
+	}
+	dir, err = cli.FindSingleRun(f.results, name)
+	if err != nil {
+		return nil, "", err
+	}
+	source, err = runlog.OpenRun(dir)
+	return source, dir, err
 }
 
 // mostUnasked is the default maximum number of actions drawn for a run.
@@ -167,25 +183,6 @@ func bound(flag, text string) (number uint64, at time.Duration, err error) {
 	return 0, 0, fmt.Errorf("--%s: %q is neither an action number, such as 120, nor a time, such as 2.5s", flag, text)
 }
 
-// readActions reads action logs and merges them.
-func readActions(files []string, warn io.Writer) ([]actionlog.Action, error) {
-	var logs [][]actionlog.Action
-	for _, path := range files {
-		log, torn, err := rundir.ReadLines[actionlog.Action](path)
-		if err != nil {
-			return nil, err
-		}
-		if torn {
-			fmt.Fprintf(warn, "coup: %s: the last line is incomplete and was skipped\n", path)
-		}
-		logs = append(logs, log)
-	}
-	if len(logs) == 1 && !slices.ContainsFunc(logs[0], func(a actionlog.Action) bool { return a.Began != 0 }) {
-		return logs[0], nil // a simulator's log keeps its action numbers
-	}
-	return actionlog.Merge(logs...), nil
-}
-
 // known returns an error if a node appears in no action.
 func known(nodes []raft.NodeID, actions []actionlog.Action) error {
 	for _, id := range nodes {
@@ -210,6 +207,9 @@ var formats = map[string]func(io.Writer, []actionlog.Action, actionlog.View) err
 		return nil
 	},
 }
+
+// listings are the formats with a line for each action, of which there may be any number.
+var listings = []string{"text", "txt", "ndjson"}
 
 func writeTranscript(w io.Writer, actions []actionlog.Action, v actionlog.View) error {
 	return actionlog.Transcript(w, v.Of(actions))

@@ -10,6 +10,15 @@ type standing struct {
 	paused bool
 }
 
+// changesStanding reports whether a kind of action determines the band along a node's lane, however long ago it was.
+func changesStanding(k Kind) bool {
+	switch k {
+	case Start, Stop, Crash, Pause, Resume, Term, Role:
+		return true
+	}
+	return false
+}
+
 // after returns the node's state after an action.
 func (s standing) after(a *Action) standing {
 	switch a.Kind {

@@ -3,7 +3,9 @@ package actionlog
 import (
 	"bytes"
 	"flag"
+	"iter"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -118,7 +120,7 @@ func TestAViewShowsWhatWasAskedFor(t *testing.T) {
 	require.ErrorContains(t, View{Kinds: []Kind{"elect"}}.Check(), `no kind "elect"`)
 	require.ErrorContains(t, View{Without: []string{"beat"}}.Check(), `"beat"`)
 	require.ErrorIs(t, SVG(&bytes.Buffer{}, all, View{From: 1000}), errNothing)
-	require.ErrorIs(t, SVG(&bytes.Buffer{}, make([]Action, maxDrawn+1), View{}), ErrTooMany)
+	require.ErrorIs(t, SVG(&bytes.Buffer{}, make([]Action, MaxDrawn+1), View{}), ErrTooMany)
 }
 
 // Catches merged logs that use different time bases, or whose action numbers repeat.
@@ -130,6 +132,50 @@ func TestMergeGoesByTheMachinesClock(t *testing.T) {
 	require.Equal(t, []Action{
 		{Number: 1, Time: 0, Began: 1000, Kind: Start, Node: "n1"}, {Number: 2, Time: 1000, Kind: Start, Node: "n2"},
 		{Number: 3, Time: 1020, Kind: Stop, Node: "n1"}, {Number: 4, Time: 1050, Kind: Stop, Node: "n2"},
-	}, Merge(late, early))
-	require.Empty(t, Merge())
+	}, merge(late, early))
+	require.Empty(t, merge())
+}
+
+func merge(logs ...[]Action) []Action {
+	var all []iter.Seq[Action]
+	for _, log := range logs {
+		all = append(all, slices.Values(log))
+	}
+	return slices.Collect(Merge(all...))
+}
+
+// Catches an excerpt that grows with its log, reads all of it, or is drawn differently than the whole.
+func TestAnExcerptOfALongLogIsDrawnLikeTheWhole(t *testing.T) {
+	var whole []Action
+	for round := range 2000 {
+		for _, a := range scene() {
+			if round > 0 && changesStanding(a.Kind) { // the bands date from the first round
+				continue
+			}
+			a.Number = uint64(len(whole) + 1)
+			a.Time += time.Duration(round) * time.Second
+			whole = append(whole, a)
+		}
+	}
+	read := 0
+	log := func(yield func(Action) bool) {
+		for read = 0; read < len(whole) && yield(whole[read]); read++ {
+		}
+	}
+	view := View{Since: 1000*time.Second + 504500*time.Microsecond, Until: 1002 * time.Second}
+	excerpt, narrowed := view.Excerpt(log, 0)
+	require.Equal(t, view, narrowed)
+	require.Less(t, len(excerpt), 2*margin+100)
+	require.Less(t, read, len(whole)/2+margin+100)
+	var want, got bytes.Buffer
+	require.NoError(t, SVG(&want, whole, view))
+	require.NoError(t, SVG(&got, excerpt, view))
+	require.Equal(t, want.String(), got.String())
+
+	excerpt, narrowed = View{Kinds: []Kind{Append}}.Excerpt(log, 3)
+	require.Equal(t, View{Kinds: []Kind{Append}}.Of(whole)[:3], narrowed.Of(excerpt))
+
+	whole[len(whole)-1].Node = "n9"
+	excerpt, _ = View{To: 1, Nodes: []raft.NodeID{"n9"}}.Excerpt(log, 0)
+	require.Equal(t, whole[len(whole)-1], excerpt[len(excerpt)-1])
 }

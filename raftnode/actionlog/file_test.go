@@ -103,7 +103,7 @@ func FuzzRead(f *testing.F) {
 			func() error { return SVG(&again, actions, View{}) },
 			func() error { return Mermaid(&again, actions, View{}) },
 			func() error { return Transcript(&again, actions) },
-			func() error { return SVG(&again, Merge(actions, back), View{}) },
+			func() error { return SVG(&again, merge(actions, back), View{}) },
 		} {
 			if err := draw(); err != nil {
 				require.True(t, err == errNothing || err == ErrTooMany, "%v", err)

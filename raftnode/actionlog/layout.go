@@ -22,11 +22,11 @@ const (
 	boldWidth = 6.5
 )
 
-// maxDrawn is the maximum number of actions in one diagram.
-const maxDrawn = 20_000
+// MaxDrawn is the maximum number of actions in one diagram.
+const MaxDrawn = 20_000
 
-// ErrTooMany is returned if a diagram would have more than maxDrawn actions.
-var ErrTooMany = fmt.Errorf("more than %d actions: select fewer", maxDrawn)
+// ErrTooMany is returned if a diagram would have more than MaxDrawn actions.
+var ErrTooMany = fmt.Errorf("more than %d actions: select fewer", MaxDrawn)
 
 // errNothing is returned if a diagram would be empty.
 var errNothing = errors.New("no action matches the selection")
@@ -124,7 +124,7 @@ func newLayout(actions []Action, v View) (*layout, error) {
 	switch {
 	case len(shown) == 0:
 		return nil, errNothing
-	case len(shown) > maxDrawn:
+	case len(shown) > MaxDrawn:
 		return nil, ErrTooMany
 	}
 	l := &layout{view: v, actions: actions, lanes: v.lanes(shown), place: make([]float64, len(actions)),

@@ -2,39 +2,62 @@ package actionlog
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"time"
 )
 
-// Merge combines logs into one, sorted by time and renumbered. A file written by successive processes of a node holds
-// several logs, each with its own start time; Merge aligns them all on the machine's wall clock. For equal times,
-// actions from an earlier log come first.
-func Merge(logs ...[]Action) []Action {
-	var all []Action
-	var first int64
-	for _, log := range logs {
-		for i := range log {
-			if b := log[i].Began; b != 0 && (first == 0 || b < first) {
-				first = b
+// Merge combines logs into one, ordered by time and renumbered. It reads them only as far as its result is read. A file
+// written by successive processes of a node holds several logs, each with its own start time; Merge aligns them all on
+// the machine's wall clock. For equal times, actions from an earlier log come first.
+func Merge(logs ...iter.Seq[Action]) iter.Seq[Action] {
+	return func(yield func(Action) bool) {
+		var heads []*head
+		var first int64 // the earliest start time
+		for _, log := range logs {
+			next, stop := iter.Pull(log)
+			defer stop()
+			if a, found := next(); found {
+				heads = append(heads, &head{Action: a, next: next})
+				first = min(cmp.Or(first, a.Began), cmp.Or(a.Began, first))
 			}
 		}
-	}
-	for _, log := range logs {
-		var began time.Duration
-		for _, a := range log {
-			if a.Began != 0 {
-				began = time.Duration(a.Began - first)
+		for _, h := range heads {
+			h.align(first)
+		}
+		for number := uint64(1); len(heads) > 0; number++ {
+			h := slices.MinFunc(heads, func(a, b *head) int { return cmp.Compare(a.Time, b.Time) })
+			a := h.Action
+			a.Number = number
+			a.Began = 0
+			if number == 1 {
+				a.Began = first
 			}
-			a.Time, a.Began = a.Time+began, 0
-			all = append(all, a)
+			if !yield(a) {
+				return
+			}
+			var found bool
+			if h.Action, found = h.next(); !found {
+				heads = slices.DeleteFunc(heads, func(other *head) bool { return other == h })
+				continue
+			}
+			first = cmp.Or(first, h.Began) // the logs may lack their beginning
+			h.align(first)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Action) int { return cmp.Compare(a.Time, b.Time) })
-	for i := range all {
-		all[i].Number = uint64(i + 1)
+}
+
+// A head is the next action of one of the logs that are merged.
+type head struct {
+	Action
+	next  func() (Action, bool)
+	began time.Duration // when its process started, on the merged clock
+}
+
+// align moves the action to the clock that starts at first, in Unix nanoseconds.
+func (h *head) align(first int64) {
+	if h.Began != 0 {
+		h.began = time.Duration(h.Began - first)
 	}
-	if len(all) > 0 {
-		all[0].Began = first
-	}
-	return all
+	h.Time += h.began
 }

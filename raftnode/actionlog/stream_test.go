@@ -46,7 +46,7 @@ func TestAStreamGoesOnBehindTheLastWholeLine(t *testing.T) {
 	for i, a := range actions {
 		require.Equal(t, i == 0 || i == 100, a.Began != 0, "action %d", i)
 	}
-	merged := Merge(actions)
+	merged := merge(actions)
 	require.Equal(t, uint64(102), merged[101].Number)
 	require.GreaterOrEqual(t, merged[100].Time, merged[99].Time, "the second life comes after the first")
 }

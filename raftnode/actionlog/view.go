@@ -64,9 +64,7 @@ func (v View) Of(actions []Action) []Action {
 
 func (v View) shows(a *Action) bool {
 	switch {
-	case a.Number < v.From || v.To > 0 && a.Number > v.To:
-		return false
-	case a.Time < v.Since || v.Until > 0 && a.Time > v.Until:
+	case a.Number < v.From || a.Time < v.Since || v.endsBefore(a):
 		return false
 	case len(v.Kinds) > 0 && !slices.Contains(v.Kinds, a.Kind):
 		return false

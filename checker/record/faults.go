@@ -13,9 +13,9 @@ import (
 
 // ActiveDuring returns the faults that were or may have been active within a span.
 func ActiveDuring(faults []Fault, span Span) (found []Fault) {
-	for _, f := range faults {
-		if f.Attempt != Skipped && f.Begun < span.To && f.Cleared > span.From {
-			found = append(found, f)
+	for i := range faults {
+		if f := &faults[i]; f.Begun < span.To && f.Cleared > span.From && f.Attempt != Skipped {
+			found = append(found, *f)
 		}
 	}
 	return found

@@ -222,8 +222,9 @@ func (r reasons) count(op *history.Op, faults []record.Fault) {
 		end = op.Invoke // its end is unknown, so use only its start
 	}
 	hit := map[string]bool{}
-	for _, fault := range faults {
-		if fault.Attempt != record.Skipped && op.Invoke <= fault.Cleared && end >= fault.Begun && !hit[fault.Name] {
+	for i := range faults {
+		fault := &faults[i] // a copy would take most of the time of checking a long run
+		if op.Invoke <= fault.Cleared && end >= fault.Begun && fault.Attempt != record.Skipped && !hit[fault.Name] {
 			hit[fault.Name] = true
 			f.During[fault.Name]++
 		}

@@ -73,11 +73,11 @@ func countDisruptions(e record.Evidence, all []actions.Action, r checker.Report)
 
 // lastSeenLeading reports whether the last status of a node until a time said that it was the leader. Failed status
 // requests count only before begun, because later ones are the effect of the action that began then.
-func lastSeenLeading(observations []record.Observation, node string, begun, until time.Duration) (leads bool) {
-	for i := range observations {
+func lastSeenLeading(observations []record.Observation, node string, begun, until time.Duration) bool {
+	for i := len(observations) - 1; i >= 0; i-- {
 		if o := &observations[i]; o.Node == node && o.Time <= until && (o.Error == "" || o.Time < begun) {
-			leads = o.Error == "" && o.Role == "leader"
+			return o.Error == "" && o.Role == "leader"
 		}
 	}
-	return leads
+	return false
 }

@@ -67,10 +67,14 @@ func (f failovers) takesLeader(a actions.Action) bool {
 // loss of a single node always counts, because a system with two nodes may fail over without a majority.
 func (f failovers) keepsMajority(cause actions.Action, during record.Span) bool {
 	nodes := f.responding(cause.Begun)
-	active := slices.DeleteFunc(slices.Clone(f.actions), func(a actions.Action) bool {
+	var active []actions.Action
+	for i := range f.actions {
+		a := &f.actions[i]
 		disturbs := len(a.Killed)+len(a.Paused)+len(a.LinksAtTimes) > 0 || a.Severs
-		return !disturbs || a.Begun > during.To || a.To <= during.From && a.Begun != cause.Begun
-	})
+		if disturbs && a.Begun <= during.To && (a.To > during.From || a.Begun == cause.Begun) {
+			active = append(active, *a)
+		}
+	}
 	if _, single := onlyVictim(cause); single && len(active) == 1 {
 		return true
 	}
@@ -84,11 +88,14 @@ func (f failovers) keepsMajority(cause actions.Action, during record.Span) bool 
 
 // responding returns the nodes whose last status request before a time had succeeded.
 func (f failovers) responding(at time.Duration) (nodes []string) {
-	for _, o := range f.Observations {
-		if o.Time >= at {
+	var seen []string
+	for i := len(f.Observations) - 1; i >= 0; i-- {
+		o := &f.Observations[i]
+		if o.Time >= at || slices.Contains(seen, o.Node) {
 			continue
 		}
-		if nodes = slices.DeleteFunc(nodes, func(node string) bool { return node == o.Node }); o.Error == "" {
+		seen = append(seen, o.Node)
+		if o.Error == "" {
 			nodes = append(nodes, o.Node)
 		}
 	}

@@ -422,8 +422,17 @@ func (e element) scalar() (Value, bool) {
 // EncodeEDN writes events in Jepsen's EDN format, one map per line. If any event has a key, all values are written as
 // jepsen.independent tuples, [key value].
 func EncodeEDN(w io.Writer, events []Event) error {
+	return EncodeEDNPart(w, events, HasKeys(events))
+}
+
+// HasKeys reports whether any event has a key.
+func HasKeys(events []Event) bool {
+	return slices.ContainsFunc(events, func(e Event) bool { return e.Key != "" })
+}
+
+// EncodeEDNPart is like [EncodeEDN] for a part of a history. keyed is whether any event of the whole has a key.
+func EncodeEDNPart(w io.Writer, events []Event, keyed bool) error {
 	out := bufio.NewWriter(w)
-	keyed := slices.ContainsFunc(events, func(e Event) bool { return e.Key != "" })
 	for _, e := range events {
 		value := valueEDN(e.Value)
 		if list, is := e.Value.(List); is && e.F == Txn {

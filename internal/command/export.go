@@ -1,8 +1,9 @@
 package command
 
 import (
-	"bytes"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -33,28 +34,23 @@ history starts with a write of an otherwise unused number, which then stands for
 			if err != nil {
 				return cli.Usage(err)
 			}
-			events, torn, err := rundir.LoadEvents(dir)
+			var only *string
+			if cmd.Flags().Changed("key") {
+				only = &key
+			}
+			write, err := prepareExport(dir, only, cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}
-			if torn {
-				fmt.Fprintln(cmd.ErrOrStderr(), "coup: the last line of the history is incomplete and was skipped")
+			if out == "" {
+				return write(cmd.OutOrStdout())
 			}
-			if cmd.Flags().Changed("key") {
-				if events, err = knossos.OfKey(events, key); err != nil {
-					return cli.Usagef("--key: %w", err)
-				}
-				events = knossos.WithoutAbsence(events)
-			}
-			var text bytes.Buffer
-			if err := history.EncodeEDN(&text, events); err != nil {
+			file, err := os.Create(out)
+			if err != nil {
 				return err
 			}
-			if out != "" {
-				return os.WriteFile(out, text.Bytes(), 0o644)
-			}
-			_, err = text.WriteTo(cmd.OutOrStdout())
-			return err
+			err = write(file)
+			return errors.Join(err, file.Close())
 		},
 	}
 	flags := cmd.Flags()
@@ -62,4 +58,42 @@ history starts with a write of an otherwise unused number, which then stands for
 	flags.StringVar(&key, "key", "", "export only the operations on this key, with plain values")
 	flags.StringVarP(&out, "output", "o", "", "write to this file instead of standard output")
 	return cmd
+}
+
+// prepareExport reads the history of the run in dir, so that its errors precede any output, and returns a function that
+// writes it. Only the events of key stay in memory, unless that is nil; the function then reads the history again.
+func prepareExport(dir string, key *string, warn io.Writer) (write func(io.Writer) error, err error) {
+	var keyed bool
+	var kept []history.Event
+	seen := map[string]bool{}
+	torn, err := rundir.ScanEvents(dir, func(events []history.Event) error {
+		keyed = keyed || history.HasKeys(events)
+		if key == nil {
+			return nil
+		}
+		for _, e := range events {
+			if e.Key == *key || !seen[e.Key] { // an error names other keys
+				seen[e.Key] = true
+				kept = append(kept, e)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if torn {
+		fmt.Fprintln(warn, "coup: the last line of the history is incomplete and was skipped")
+	}
+	if key == nil {
+		return func(w io.Writer) error {
+			_, err := rundir.ScanEvents(dir, func(part []history.Event) error { return history.EncodeEDNPart(w, part, keyed) })
+			return err
+		}, nil
+	}
+	kept, err = knossos.OfKey(kept, *key)
+	if err != nil {
+		return nil, cli.Usagef("--key: %w", err)
+	}
+	return func(w io.Writer) error { return history.EncodeEDN(w, knossos.WithoutAbsence(kept)) }, nil
 }

@@ -141,6 +141,7 @@ func (f *diagramFlags) open(args []string) (source *runlog.Source, dir string, e
 	if err != nil {
 		return nil, "", err
 	}
+	cli.ConserveMemory(dir)
 	source, err = runlog.OpenRun(dir)
 	return source, dir, err
 }

@@ -118,10 +118,16 @@ func (r *Run) FaultsSoFar(info Info) Record {
 	return partial
 }
 
-// LoadEvents reads a run's history as events, without checking that they are consistent. torn reports whether the last
-// line was truncated.
-func LoadEvents(dir string) (events []history.Event, torn bool, err error) {
-	return history.ReadFile(filepath.Join(dir, FileHistory))
+// ScanEvents passes a run's history to yield as [history.Scan] does, without checking that the events are consistent.
+// torn reports whether the last line was truncated.
+func ScanEvents(dir string, yield func([]history.Event) error) (torn bool, err error) {
+	path := filepath.Join(dir, FileHistory)
+	file, err := os.Open(path)
+	if err != nil {
+		return false, err
+	}
+	defer file.Close()
+	return history.Scan(file, path, yield)
 }
 
 // LoadFaults reads a run's run.json and its fault events. It ignores a truncated last line.

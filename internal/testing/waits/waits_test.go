@@ -36,6 +36,7 @@ var growing = []wait{
 	{"compare", "compare latest latest", storeRun},
 	{"replay", "replay latest", storeRun},
 	{"diagram", "diagram latest --format text", storeActionLog},
+	{"diagram-at-end", "diagram latest --format text --from {seconds}", storeActionLog},
 	{"runs", "runs", storeManyRuns},
 }
 

@@ -59,9 +59,10 @@ type derivation func(Record, Symptom) string
 var (
 	outageDerivations = []derivation{leadershipInOutage, nodeInOutage, laggingNode, snapshotOfNode, logsWithoutLeader,
 		changesBefore}
-	anomalyDerivations = []derivation{repeatedWrite, changeBehindMismatch, failureOfWrite, restartsAfterWrite,
-		snapshotOfNode, earlierReadOfNode, roleOfNode, returnOfNode, absenceDuringWrite, writeAtDeposedLeader,
-		electionWithOlderLog, unseenWrite, otherReads, laterWriteAtNode, termOfWrite, restartsBetweenLeaders}
+	anomalyDerivations = []derivation{repeatedWrite, changeBehindMismatch, failureOfWrite, unacknowledgedWrite,
+		restartsAfterWrite, snapshotOfNode, earlierReadOfNode, roleOfNode, returnOfNode, absenceDuringWrite,
+		writeAtDeposedLeader, electionWithOlderLog, unseenWrite, otherReads, laterWriteAtNode, termOfWrite,
+		restartsBetweenLeaders}
 )
 
 // Facts returns sentences on the state of the cluster during a symptom, the most telling first.

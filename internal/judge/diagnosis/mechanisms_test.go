@@ -95,10 +95,11 @@ func TestRestartsAfterWrite(t *testing.T) {
 	n1, n2 := kill("n1", 9100, 9800), kill("n2", 9200, 9800)
 	require.Contains(t, r.under(n1, n2, kill("n3", 9300, 9800)).Facts(stale("n2")),
 		"All nodes were down 300ms after the missed write.")
-	require.Equal(t, "n1 and n2, a majority, were down 200ms after the missed write.",
+	require.Equal(t, "2 of 3 nodes were down 200ms after the missed write.",
 		restartsAfterWrite(r.under(n1, n2), stale("n2")))
 	require.Empty(t, restartsAfterWrite(r.under(n1, kill("n2", 9850, 9900)), stale("n2")), "one at a time")
 	require.Empty(t, restartsAfterWrite(r.under(kill("n1", 10, 20), kill("n2", 10, 20)), stale("n2")), "before the write")
+	require.Empty(t, restartsAfterWrite(missed(read("n1", 10_100, 2)).under(n1, n2), stale("n2")), "the write survived")
 }
 
 func TestSnapshotOfNode(t *testing.T) {
@@ -156,6 +157,18 @@ func TestUnseenWrite(t *testing.T) {
 	require.Equal(t, "No read ever showed the missed write.", unseenWrite(missed().with(elected), stale("n2")))
 	require.Empty(t, unseenWrite(missed(read("n1", 9100, 2)).with(elected), stale("n2")))
 	require.Empty(t, unseenWrite(missed(), stale("n2")), "a follower may just be behind")
+}
+
+func TestUnacknowledgedWrite(t *testing.T) {
+	r := after(leads("n2", 8000, 4)).under(kill("n3", 7500, 8500))
+	r.Ops = []history.Op{write(6000, 1, history.OK), write(7001, 2, history.Info), read("n3", 9000, 2),
+		read("n2", 10_000, 1)}
+	facts := r.Facts(stale("n2"))
+	require.Equal(t, "The newer value is that of an unacknowledged write from 7.0s in term 3, which only n3 returned, "+
+		"after its restart.", facts[0])
+	require.Empty(t, termOfWrite(r, stale("n2")), "the read does not date the write")
+	r.Ops[1] = write(9500, 2, history.OK)
+	require.Empty(t, unacknowledgedWrite(r, stale("n2")))
 }
 
 func TestLaterWriteAtNode(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 
 	"coup/checker/record"
 	"coup/checker/register"
+	"coup/history"
 	"coup/internal/format"
 )
 
@@ -75,6 +76,38 @@ func unseenWrite(r Record, s Symptom) string {
 	return ""
 }
 
+// unacknowledgedWrite says that the newer value may never have been committed, so that the node which returned it may
+// be the wrong one.
+func unacknowledgedWrite(r Record, s Symptom) string {
+	m, found := r.missOf(s)
+	if !found || m.missed.F != history.Read {
+		return ""
+	}
+	value, _ := m.missed.RegisterValues()
+	write := onlyWriteOf(r.register(s.Key), value)
+	if write == nil || write.Outcome != history.Info {
+		return ""
+	}
+	var nodes []string
+	for _, op := range m.witnesses {
+		if held, _ := op.RegisterValues(); held == value {
+			nodes = withNode(nodes, op.Node)
+		}
+	}
+	if len(nodes) == 0 {
+		return ""
+	}
+	text := "The newer value is that of an unacknowledged write from " + format.Time(write.Invoke)
+	if then, led := r.newestLeader(write.Invoke); led {
+		text += inTerm(then.first.Term)
+	}
+	text += ", which only " + format.List(nodes) + " returned"
+	if len(nodes) == 1 && r.restartedBetween(nodes[0], write.Invoke, m.witnesses[0].Return) {
+		text += ", after its restart"
+	}
+	return text + "."
+}
+
 // laterReads is the part of otherReads that looks at the reads after the wrong one.
 func laterReads(r Record, s Symptom) string {
 	stale, found := register.FindStaleRead(r.Ops, s.Key, s.At)
@@ -107,7 +140,7 @@ func laterWriteAtNode(r Record, s Symptom) string {
 // absenceDuringWrite says that the node which missed a write had been away when it took place, or that such a node was
 // elected before it can have had much time to catch up.
 func absenceDuringWrite(r Record, s Symptom) string {
-	if !missesWrite(s) || len(s.Nodes) == 0 {
+	if !r.datesWrite(s) || len(s.Nodes) == 0 {
 		return ""
 	}
 	var text string

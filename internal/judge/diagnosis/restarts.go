@@ -28,18 +28,23 @@ func (r Record) keptRunning(node string, from, to time.Duration) bool {
 		!r.restartedBetween(node, from, to)
 }
 
-// restartsAfterWrite says that all nodes, or most, were down at once between a write and the response that missed it.
-// The write could then survive only on disk.
+// restartsAfterWrite says that all nodes, or most, were down at once after a write was last seen, and before the
+// response that missed it. The write could then survive only on disk.
 func restartsAfterWrite(r Record, s Symptom) string {
-	if !missesWrite(s) {
+	if !r.datesWrite(s) {
 		return ""
+	}
+	survived := s.Since // the write still existed then
+	m, _ := r.missOf(s)
+	for _, op := range m.witnesses {
+		survived = max(survived, op.Return)
 	}
 	// Spare nodes and former members had stopped responding long before.
 	running := nodesOf(r.during(record.Span{From: s.Since - 2*recent, To: s.Since}), responds)
 	var most []string
 	var when time.Duration
 	for _, kill := range r.Actions {
-		if len(kill.Killed) == 0 || kill.From < s.Since || kill.From > s.At {
+		if len(kill.Killed) == 0 || kill.From < survived || kill.From > s.At {
 			continue
 		}
 		down := slices.DeleteFunc(slices.Clone(running), func(node string) bool {
@@ -52,7 +57,7 @@ func restartsAfterWrite(r Record, s Symptom) string {
 	if 2*len(most) <= len(running) {
 		return ""
 	}
-	who := format.List(most) + ", a majority, were"
+	who := fmt.Sprintf("%d of %d nodes were", len(most), len(running))
 	switch len(running) {
 	case 1:
 		who = most[0] + " was"

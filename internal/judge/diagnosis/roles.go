@@ -87,12 +87,22 @@ func missesWrite(s Symptom) bool {
 	return (s.Kind == record.AnomalyMissedWrite || s.Kind == record.AnomalyLostWrite) && 0 < s.Since && s.Since < s.At
 }
 
+// datesWrite is like missesWrite, but false if Since is when a read returned the write, which may be much older.
+func (r Record) datesWrite(s Symptom) bool {
+	for i := range r.Ops {
+		if op := &r.Ops[i]; op.Return == s.Since && op.Key == s.Key && !op.F.Changes() {
+			return false
+		}
+	}
+	return missesWrite(s)
+}
+
 // termOfWrite says whether the leader changed between a write and the response that missed it.
 func termOfWrite(r Record, s Symptom) string {
 	then, found := r.newestLeader(s.Since)
 	now, _ := r.newestLeader(s.At + pollDelay)
 	switch {
-	case !missesWrite(s) || !found:
+	case !r.datesWrite(s) || !found:
 		return ""
 	case now.first.Time == then.first.Time:
 		return fmt.Sprintf("The missed write dates from when %s led %s, and no election followed.", then.first.Node,

@@ -48,6 +48,8 @@ const flagTableHeader = "| flag | description |\n|---|---|\n"
 // them.
 var guides = map[string]string{
 	"coup batch":   "../guides/nightly.md",
+	"coup doctor":  "../guides/your-system.md#3-check-both-files-and-then-run",
+	"coup merge":   "../guides/nightly.md#divide-a-batch-among-machines",
 	"coup explain": "rules.md",
 	"coup verify":  "../guides/verify.md",
 	"coup check":   "../checking.md",

@@ -35,7 +35,7 @@ type Member struct {
 	InTurn bool
 	// Removal is as in the Measurement of the first cluster.
 	Removal *reconfig.RemovalResult
-	Dir     string // holds the claims, the dismissals and the outside writes of all clusters
+	Dir     string // holds what the clusters share: claims, dismissals, outside writes and the failover time
 }
 
 // Additional reports whether the cluster only uses idle CPUs.
@@ -66,6 +66,17 @@ func (m Member) withdraw() {
 			_ = os.Remove(link)
 		}
 	}
+}
+
+// A durationFile is a [schedule.SharedDuration] in a file. If that fails, a cluster keeps the time that it has.
+type durationFile string
+
+func (f durationFile) Store(d time.Duration) { _ = os.WriteFile(string(f), []byte(d.String()), 0o600) }
+
+func (f durationFile) Load() time.Duration {
+	text, _ := os.ReadFile(string(f))
+	d, _ := time.ParseDuration(string(text))
+	return d
 }
 
 func (m Member) dismissal() string { return filepath.Join(m.Dir, fmt.Sprint("dismissed ", m.Number)) }
@@ -126,6 +137,9 @@ func (m Member) join(s *runner.Setup, events sender) (leave func()) {
 	o, start := &memberObserver{sender: events, member: m, meter: meter{to: events, leads: m.Leads}}, s.Start
 	s.Observer = o
 	s.Team = schedule.Team{Claim: m.claim, Additional: m.Additional(), Light: m.Light, Dismissed: o.dismissed.Load}
+	if m.Leads || m.Additional() {
+		s.Team.Failover = durationFile(filepath.Join(m.Dir, "failover"))
+	}
 	s.Aside = m.Role != clusters.Planned
 	if learner, learns := s.System.(reconfig.RemovalLearner); learns && m.Removal != nil && learner.RemovalUnknown() {
 		learner.LearnRemoval(*m.Removal)

@@ -180,6 +180,7 @@ func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 	if a.duty != nil && a.optionalFrom > 0 {
 		a.optionalFrom += now - a.episodeBegan
 	}
+	a.adoptFailover()
 	duty := a.nextDuty(now)
 	a.turn, a.duty, a.episodeBegan = nil, nil, now
 	// A required fault that keeps missing alternates with the other faults, so that it does not take all the time.

@@ -37,6 +37,7 @@ type pacer struct {
 	status   Status
 	progress clientProgress  // since the current hold began to count, or since the last healing
 	failover time.Duration   // from a fault of the leader to the next successful write, as measured
+	measured bool            // this cluster has measured a failover
 	lastOK   time.Duration   // when an operation last succeeded
 	ok, all  int             // successful and completed operations
 	servers  map[string]bool // the nodes that served clients concurrently before the first fault
@@ -173,7 +174,7 @@ func (p *pacer) completed(op *history.Op, now time.Duration) {
 	}
 	if writes == 0 && p.progress.writes == 1 && p.hold.AtLeast == 0 && !p.spec.Background &&
 		catalogue.RoleOf(active.Install).Is == nemesis.RoleLeader && !active.Install.Custom() {
-		p.failover = max((p.failover+now-active.Install.End)/2, minFailover)
+		p.noteFailover(now - active.Install.End)
 	}
 	if p.hold.Tested && !p.tested {
 		p.window.Met(op, true)

@@ -1,6 +1,10 @@
 package schedule
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+	"time"
+)
 
 // A Team connects a cluster to the others with which it divides the opening of an adaptive run. Each move of the
 // opening goes to the cluster that is ready for it first, so clusters can join and leave at any time. The zero Team is
@@ -15,6 +19,31 @@ type Team struct {
 	Light int
 	// Dismissed, if not nil, reports whether the workload should end after the current episode.
 	Dismissed func() bool
+	// Failover, if not nil, passes the measured time of a failover to the clusters that have measured none. Random
+	// scripts overlap their faults, so they measure none.
+	Failover SharedDuration
+}
+
+// A SharedDuration is a time that one cluster stores, and others load. It is 0 until then.
+type SharedDuration interface {
+	Store(time.Duration)
+	Load() time.Duration
+}
+
+// noteFailover takes in the time that one failover has taken.
+func (p *pacer) noteFailover(took time.Duration) {
+	p.failover = max((p.failover+took)/2, minFailover)
+	p.measured = true
+	if shared := p.run.Team.Failover; shared != nil && !p.run.Team.Additional {
+		shared.Store(p.failover)
+	}
+}
+
+// adoptFailover takes the failover time from another cluster, unless this one has measured its own.
+func (p *pacer) adoptFailover() {
+	if shared := p.run.Team.Failover; shared != nil && !p.measured {
+		p.failover = cmp.Or(shared.Load(), p.failover)
+	}
 }
 
 func (t Team) dismissed() bool { return t.Dismissed != nil && t.Dismissed() }

@@ -140,6 +140,33 @@ func TestALightClusterSharesTheOpeningAndThenPlaysOnlyRandomEpisodes(t *testing.
 	}
 }
 
+type sharedDuration struct{ time.Duration }
+
+func (s *sharedDuration) Store(d time.Duration) { s.Duration = d }
+func (s *sharedDuration) Load() time.Duration   { return s.Duration }
+
+// Catches scripts of a light cluster that are too short for the elections of a slow system.
+func TestAClusterTakesTheFailoverOfTheFirstUntilItHasMeasuredOne(t *testing.T) {
+	faults, err := catalogue.Parse(catalogue.Default)
+	require.NoError(t, err)
+	shared := new(sharedDuration)
+	begin := func(additional bool) *adaptive {
+		a := newAdaptive(Spec{Faults: faults, Nodes: 3, Duration: time.Hour, Adaptive: true},
+			Run{Team: Team{Additional: additional, Failover: shared}})
+		a.Begin(Baseline{})
+		return a
+	}
+	first, other := begin(false), begin(true)
+	other.nextEpisode(time.Second)
+	require.Equal(t, initialFailover, other.failover)
+	first.noteFailover(5 * time.Second)
+	other.nextEpisode(2 * time.Second)
+	require.Equal(t, 3*time.Second, other.failover)
+	other.noteFailover(time.Second)
+	other.nextEpisode(3 * time.Second)
+	require.Equal(t, []time.Duration{2 * time.Second, 3 * time.Second}, []time.Duration{other.failover, shared.Duration})
+}
+
 func TestARequiredReconfigurationIsNotRepeatedAtTheEnd(t *testing.T) {
 	faults, err := catalogue.Parse(catalogue.Default)
 	require.NoError(t, err)

@@ -52,6 +52,17 @@ func TestEveryKindOfFaultOccurs(t *testing.T) {
 	}
 }
 
+func TestSomeEpisodesDelayTheTransferToAReturningVictim(t *testing.T) {
+	delayed := 0
+	for _, s := range episodes(fullPalette(3), 500) {
+		if s.Has(script.HoldTransfer) {
+			delayed++
+			assert.Regexp(t, `hold (victim|\w+ as victim);.*hold transfer to victim;.*release;`, s.String())
+		}
+	}
+	require.Greater(t, delayed, 20)
+}
+
 func TestAnEpisodeEndsWithTheTestOfAMajorityAndThenOfAllNodes(t *testing.T) {
 	for _, s := range episodes(fullPalette(5), 300) {
 		assert.Regexp(t, `require write; partition \S*minority; require catch-up; heal; (.*; )?require catch-up$`,

@@ -27,7 +27,7 @@ var kinds = []kind{
 	{form: script.StallAt, weight: 4, repeats: true, add: (*episode).stall},
 	{form: script.SlowSyncs, weight: 5, add: (*episode).slowDisk},
 	{form: script.Remove, weight: 14, add: (*episode).remove},
-	{form: script.Hold, weight: 6, add: (*episode).hold},
+	{form: script.Hold, weight: 9, add: (*episode).hold},
 	{form: script.LoseResponses, weight: 2, add: (*episode).loseResponses},
 	{form: script.Maintain, weight: 10, add: (*episode).maintain},
 	{form: script.WriteLarge, weight: 6, ofClients: true, add: (*episode).writeLarge},
@@ -267,12 +267,30 @@ func (e *episode) remove(at time.Duration, node string) {
 
 func (e *episode) hold(at time.Duration, node string) {
 	e.traps = true
+	if e.Has(script.HoldTransfer) && e.Has(script.Isolate) && e.chance(40) {
+		e.delayTransfer(at)
+		return
+	}
 	if at == 0 && e.chance(70) {
 		node = e.choose(at, script.Leader)
 	}
 	e.on(at, script.Hold, node)
 	e.announce(at, node)
 	e.on(at+e.failovers(0.3, 4), script.Release)
+}
+
+// delayTransfer makes the victim wait for the snapshot or the entries that it has missed, so that other faults can meet
+// the transfer.
+func (e *episode) delayTransfer(at time.Duration) {
+	e.on(at, script.Hold, victim)
+	e.on(at, script.Isolate, victim)
+	back := e.stayAway(at, victim)
+	e.on(back, script.HoldTransfer, victim)
+	e.on(back, script.Heal, victim)
+	end := back + e.failovers(0.3, 4)
+	e.announce(e.between(back, end), victim)
+	e.on(end, script.Release)
+	e.announce(end, victim)
 }
 
 func (e *episode) loseResponses(at time.Duration, _ string) {

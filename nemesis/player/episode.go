@@ -35,6 +35,7 @@ var enablers = map[script.Form][]string{
 	script.Remove:         {"late-after-reconfig"},
 	script.Transfer:       {reconfig.ChangeRoles},
 	script.Hold:           {"late-after-restart"},
+	script.HoldTransfer:   {"late-after-snapshot"},
 	script.LoseResponses:  {"lose-response"},
 	script.WriteLarge:     {"flood-leader"},
 	script.Flood:          {"flood-leader", "split"},

@@ -34,7 +34,7 @@ func (m *playerMembers) former() []string {
 	if m.removal == nil || m.removal.action.Heal.Result == nemesis.ResultHealed {
 		return nil
 	}
-	return m.removal.Remove
+	return []string{m.removal.member}
 }
 
 // toRemoveMember requires that a member can be removed and added again while all processes keep running.
@@ -137,7 +137,7 @@ func (p *player) add(ctx context.Context, s selected) error {
 		if p.members.removal.action.Install.Result != nemesis.ResultInstalled && !p.awaitMember(ctx, false, p.failover) {
 			return
 		}
-		if !p.members.removal.undecided && p.addAgain(ctx, sending) {
+		if !p.members.removal.Undecided() && p.addAgain(ctx, sending) {
 			p.confirmMember(ctx)
 		}
 	})
@@ -180,7 +180,7 @@ func (p *player) transfer(ctx context.Context, s selected) error {
 // checkListings asks the connected members for the members, which they may have learned from a snapshot or from their
 // disks. The requests must be idle.
 func (p *player) checkListings(ctx context.Context) {
-	if m := p.members.removal; m != nil && m.history != nil {
+	if m := p.members.removal; m != nil && m.ChecksListings() {
 		for _, node := range nemesis.Without(p.majority(), p.members.former()...) {
 			p.list(ctx, node)
 		}
@@ -195,20 +195,14 @@ func (p *player) healMembers(ctx context.Context, o nemesis.Outcome) nemesis.Out
 	}
 	record := o.Combination
 	if o.Result == nemesis.ResultHealed {
-		if m.undecided { // the request may have been held, or queued behind a partition
-			m.undecided = false
-			m.Pending = time.Now().Add(reconfig.PendingTime)
-		}
 		restored := m.Heal(ctx)
-		restored.Processes = nil // the player reports the processes that it has killed
 		o = o.Merge(restored)
 		record.Unrestored = o.Result != nemesis.ResultHealed
 		record.Voters = m.voters
 	}
 	o.Combination = record
-	o.Membership = m.listings()
-	if record.Unrestored && len(m.Unfinished) > 0 {
-		o.Membership = m.unrestored()
+	if h := m.History(); h.Stats().Listings > 0 || record.Unrestored { // otherwise nothing could be checked
+		o.Membership = h
 	}
 	return o
 }

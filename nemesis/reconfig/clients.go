@@ -52,6 +52,9 @@ type adminClients struct {
 	farewell  string   // if set, replaces the software's words with which a removed node may exit
 	// leaderLists means that only the leader lists the members, so that the errors of other nodes do not matter.
 	leaderLists bool
+	// scripted means that the nodes may not have recovered from the other steps of a script. The run judges that, so a
+	// majority is enough to list the members, and only the movable nodes are restarted.
+	scripted bool
 
 	mu           sync.Mutex
 	history      membership.History
@@ -367,6 +370,11 @@ func (a *adminClients) settle(ctx context.Context) error {
 	begun := a.now()
 	err := nemesis.Eventually(ctx, nemesis.ProofPause, func() error {
 		listing, err := a.currentMembers(ctx)
+		if err != nil && a.scripted && !a.features.LinearizableList {
+			if confirmed, found := a.listAnyMajority(ctx); found {
+				listing, err = confirmed, nil
+			}
+		}
 		if err != nil {
 			return err
 		}

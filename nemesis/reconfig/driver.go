@@ -331,11 +331,8 @@ func (r *reconfiguration) recoverCluster(ctx context.Context) error {
 	if err := r.endFailure(ctx); err != nil {
 		return err
 	}
-	// The runner restarts no node while this fault acts. It still reports the exit, and a node that cannot start.
-	for _, id := range nemesis.Without(nemesis.IDs(r.Cluster), r.movable...) {
-		if err := r.Revive(ctx, id); err != nil {
-			return fmt.Errorf("restart %s: %w", id, err)
-		}
+	if err := r.restartExited(ctx); err != nil {
+		return err
 	}
 	if err := r.settle(ctx); err != nil {
 		return err
@@ -343,6 +340,20 @@ func (r *reconfiguration) recoverCluster(ctx context.Context) error {
 	for _, id := range r.movable {
 		if err := r.matchProcess(ctx, id); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// restartExited restarts the unmovable nodes that have exited, because the runner restarts none while a fault acts. It
+// still reports the exit, and a node that cannot start.
+func (r *reconfiguration) restartExited(ctx context.Context) error {
+	if r.scripted {
+		return r.scene.RestartExitedLeaders(ctx, r.movable...)
+	}
+	for _, id := range nemesis.Without(nemesis.IDs(r.Cluster), r.movable...) {
+		if err := r.Revive(ctx, id); err != nil {
+			return fmt.Errorf("restart %s: %w", id, err)
 		}
 	}
 	return nil
@@ -409,6 +420,24 @@ func (r *reconfiguration) Heal(ctx context.Context) nemesis.Outcome {
 	if discard.Raised(ctx) {
 		return r.outcome(nemesis.ResultHealed).Unless(errors.New("the cluster is about to be removed"))
 	}
+	err := r.restore(ctx)
+	outcome := r.outcome(nemesis.ResultHealed)
+	if r.roundError != nil && !errors.Is(r.roundError, liveness.ErrMissed) {
+		outcome.Notes = []string{fmt.Sprintf("A race of %s did not complete: %s.", r.name,
+			nemesis.SummarizeError(r.roundError))}
+	}
+	outcome.LaggingLearners = r.laggingLearners
+	if err == nil {
+		outcome.Processes, err = r.InState(context.WithoutCancel(ctx), r.original, "running")
+	}
+	if err != nil {
+		err = fmt.Errorf("the original members could not be restored: %w", err)
+	}
+	return outcome.Unless(err)
+}
+
+// restore makes one attempt to restore the original members, even if ctx has ended.
+func (r *reconfiguration) restore(ctx context.Context) error {
 	bound := restoreRetryTime
 	if !r.restoring {
 		r.restoring, bound = true, min(restoreTime+2*r.failover, Patience)
@@ -419,18 +448,7 @@ func (r *reconfiguration) Heal(ctx context.Context) nemesis.Outcome {
 	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		r.listAtEveryVoter(context.WithoutCancel(ctx))
 	}
-	outcome := r.outcome(nemesis.ResultHealed)
-	if r.roundError != nil && !errors.Is(r.roundError, liveness.ErrMissed) {
-		outcome.Notes = []string{fmt.Sprintf("A race of %s did not complete: %s.", r.name, nemesis.SummarizeError(r.roundError))}
-	}
-	outcome.LaggingLearners = r.laggingLearners
-	if err == nil {
-		outcome.Processes, err = r.InState(ctx, r.original, "running")
-	}
-	if err != nil {
-		err = fmt.Errorf("the original members could not be restored: %w", err)
-	}
-	return outcome.Unless(err)
+	return err
 }
 
 // listAtEveryVoter records a linearizable listing from each running voter. If the members cannot be restored because

@@ -75,7 +75,7 @@ func changing(draw DrawChange, keepsData bool, f nemesis.Fault) nemesis.Fault {
 		nemesis.ToKill})
 	f.Do = func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		installed, outcome := Reform(ctx, s, draw)
-		if r, active := installed.(*ActiveChange); active && outcome.Result == nemesis.ResultInstalled {
+		if r, active := installed.(*activeChange); active && outcome.Result == nemesis.ResultInstalled {
 			test, err := r.proveEffect(ctx)
 			outcome = r.withDropped(WithQuorum(outcome, test, err))
 		}
@@ -133,35 +133,27 @@ func API(c cluster.Cluster) cluster.Administered {
 // RejoinsEmpty reports whether a removed node exits, and can rejoin only with an empty disk.
 func RejoinsEmpty(a cluster.Administered) bool { return a.Farewell() != "" }
 
-// ActiveChange is an active membership fault that changes one member at a time.
-type ActiveChange struct {
+// activeChange is an active membership fault that changes one member at a time.
+type activeChange struct {
 	Change
 	nemesis.Executor
 	nemesis.PeriodicFault
 	scene   *nemesis.Scene
-	API     cluster.Administered
+	api     cluster.Administered
 	nodes   cluster.Grower
-	Before  []string // the original nodes, all of which were members
-	added   []string // the nodes that this fault started
-	members []string // the latest membership confirmed by a majority
-	lister  string   // the node that reported it
-	// Unfinished holds the failed commands since the last acknowledged one. Their times are since the run began.
-	Unfinished []membership.Request
-	Pending    time.Time // until then, a command that got no response may still take effect
-	absent     bool      // with Again: the nodes are currently removed
+	before  []string           // the original nodes, all of which were members
+	added   []string           // the nodes that this fault started
+	members []string           // the latest membership confirmed by a majority
+	lister  string             // the node that reported it
+	failed  membership.Request // the latest command, unless it was acknowledged
+	pending time.Time          // until then, a command that got no response may still take effect
+	absent  bool               // with Again: the nodes are currently removed
 
 	acknowledged *acknowledgment // the latest change, until a listing shows it
 	dropped      []string        // see Outcome.DroppedChanges; those that no outcome has reported yet
 
 	partition nemesis.Successive // of proveEffect
 	turns     turns.Queue
-}
-
-// NewActiveChange returns one that has changed nothing yet. Healing it restores the members before.
-func NewActiveChange(s *nemesis.Scene, by cluster.Administered, before []string) *ActiveChange {
-	return &ActiveChange{Cluster: s.Cluster, scene: s, API: by,
-		nodes:  s.Cluster.(cluster.Grower),
-		Before: before}
 }
 
 const (
@@ -179,8 +171,9 @@ func changeMembers(ctx context.Context, s *nemesis.Scene, draw DrawChange) (neme
 		return nil, nemesis.Skipped(errors.New("no majority is left to agree on a change"))
 	}
 	nemesis.Pause(ctx, StragglerWait(s))
-	r := NewActiveChange(s, a, nemesis.IDs(s.Cluster))
-	voters := r.Before
+	r := &activeChange{Cluster: s.Cluster, scene: s, api: a, nodes: s.Cluster.(cluster.Grower),
+		before: nemesis.IDs(s.Cluster)}
+	voters := r.before
 	if RejoinsEmpty(a) {
 		voters = nemesis.Without(voters, s.Leader) // a removed leader would exit before the others learn of its removal
 	}
@@ -188,7 +181,7 @@ func changeMembers(ctx context.Context, s *nemesis.Scene, draw DrawChange) (neme
 		r.Step = r.removeAndRejoin
 	}
 	if b, bounded := s.Cluster.(cluster.Bounded); bounded {
-		r.Add = min(r.Add, b.Most()-len(r.Before))
+		r.Add = min(r.Add, b.Most()-len(r.before))
 	}
 	r.By, r.Rests = r.Executor, nemesis.DrawRhythm(s.Rand).Downs
 	objects := nemesis.ResourcesOf(nemesis.TheMembership, r.Remove)
@@ -207,7 +200,7 @@ func changeMembers(ctx context.Context, s *nemesis.Scene, draw DrawChange) (neme
 	err := r.install(ctx)
 	outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: slices.Concat(r.added, r.Remove),
 		Members: &cluster.Members{Voters: r.members}}
-	if err != nil && r.Pending.IsZero() { // every command was refused, or none was sent
+	if err != nil && r.pending.IsZero() { // every command was refused, or none was sent
 		undone := r.Heal(ctx)
 		if undone.Result == nemesis.ResultHealed {
 			skipped := nemesis.Skipped(err)
@@ -220,7 +213,7 @@ func changeMembers(ctx context.Context, s *nemesis.Scene, draw DrawChange) (neme
 }
 
 // install starts and adds the new nodes, and then removes the nodes in r.Remove.
-func (r *ActiveChange) install(ctx context.Context) error {
+func (r *activeChange) install(ctx context.Context) error {
 	if r.Wipe {
 		if _, _, err := primitive.KillNodes(ctx, r.Cluster, r.Remove); err != nil {
 			return err
@@ -240,7 +233,7 @@ func (r *ActiveChange) install(ctx context.Context) error {
 		if err := r.setMember(ctx, id, false); err != nil {
 			return err
 		}
-		if (r.Wipe || RejoinsEmpty(r.API)) && !r.Stay {
+		if (r.Wipe || RejoinsEmpty(r.api)) && !r.Stay {
 			if err := r.dismiss(ctx, id); err != nil {
 				return err
 			}
@@ -250,7 +243,7 @@ func (r *ActiveChange) install(ctx context.Context) error {
 	return nil
 }
 
-func (r *ActiveChange) removeAndRejoin(ctx context.Context) error {
+func (r *activeChange) removeAndRejoin(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTime)
 	defer cancel()
 	err := r.setMember(ctx, r.Remove[0], r.absent)
@@ -261,16 +254,16 @@ func (r *ActiveChange) removeAndRejoin(ctx context.Context) error {
 }
 
 // setMember adds a node if member is true and removes it otherwise, retrying until the membership shows the change.
-func (r *ActiveChange) setMember(ctx context.Context, id string, member bool) error {
-	if e, can := r.Cluster.(cluster.ExitExplainer); can && !member && RejoinsEmpty(r.API) {
-		e.ExpectExit(id, r.API.Farewell()) // the node logs this message only when it is removed
+func (r *activeChange) setMember(ctx context.Context, id string, member bool) error {
+	if e, can := r.Cluster.(cluster.ExitExplainer); can && !member && RejoinsEmpty(r.api) {
+		e.ExpectExit(id, r.api.Farewell()) // the node logs this message only when it is removed
 	}
 	return nemesis.Eventually(ctx, nemesis.ProofPause, func() error { return r.order(ctx, id, member) })
 }
 
 // order lists the members, and returns nil if the node's membership is as wanted. Otherwise it sends the admin command
 // and returns an error, so that the caller checks again.
-func (r *ActiveChange) order(ctx context.Context, id string, member bool) error {
+func (r *activeChange) order(ctx context.Context, id string, member bool) error {
 	listed := time.Now()
 	return r.withMembers(ctx, func(ctx context.Context, orders cluster.Administrator, node string) (err error) {
 		awaited := r.awaitsListing(id, member, listed)
@@ -292,12 +285,12 @@ func (r *ActiveChange) order(ctx context.Context, id string, member bool) error 
 		}
 		r.turns.Record(node, err)
 		request.Return, request.Result, request.Error = r.scene.Elapsed(), ResultOf(err), nemesis.SummarizeError(err)
-		if r.Unfinished = append(r.Unfinished, request); err == nil {
-			r.Unfinished = nil
+		if r.failed = request; err == nil {
+			r.failed = membership.Request{}
 			r.expectListing(request)
 		}
 		if err != nil && !errors.As(err, new(*cluster.RefusedError)) {
-			r.Pending = time.Now().Add(PendingTime)
+			r.pending = time.Now().Add(PendingTime)
 		}
 		return cmp.Or(err, fmt.Errorf("%s was asked to add or remove %s, but the members are still %v", node, id, r.members))
 	})
@@ -305,9 +298,9 @@ func (r *ActiveChange) order(ctx context.Context, id string, member bool) error 
 
 // withMembers finds a running member that returns a membership confirmed by a majority, stores it in r.members, and
 // calls do for that node. Leaders come first, and nodes at which a change has failed come last.
-func (r *ActiveChange) withMembers(ctx context.Context,
+func (r *activeChange) withMembers(ctx context.Context,
 	do func(context.Context, cluster.Administrator, string) error) error {
-	orders := r.API.Administer(r.Cluster.Nodes())
+	orders := r.api.Administer(r.Cluster.Nodes())
 	defer orders.Close()
 	failure := nemesis.ErrNoLeader
 	leaders := slices.Clone(r.scene.View.Leaders(ctx))
@@ -337,10 +330,10 @@ func (r *ActiveChange) withMembers(ctx context.Context,
 }
 
 // whole returns an error if the members differ from the original ones.
-func (r *ActiveChange) whole(ctx context.Context) error {
+func (r *activeChange) whole(ctx context.Context) error {
 	return r.withMembers(ctx, func(context.Context, cluster.Administrator, string) error {
-		if !SameNodes(r.members, r.Before) {
-			return fmt.Errorf("the members are %v, but should be %v", r.members, r.Before)
+		if !SameNodes(r.members, r.before) {
+			return fmt.Errorf("the members are %v, but should be %v", r.members, r.before)
 		}
 		return nil
 	})
@@ -352,7 +345,7 @@ func SameNodes(a, b []string) bool {
 }
 
 // dismiss kills a node and deletes it together with its disk.
-func (r *ActiveChange) dismiss(ctx context.Context, id string) error {
+func (r *activeChange) dismiss(ctx context.Context, id string) error {
 	return Dismiss(ctx, r.Executor, id, r.Cluster.(cluster.Killer).Kill, true)
 }
 
@@ -380,7 +373,7 @@ func forbidExit(c cluster.Cluster, id string) {
 
 // Heal implements Installed. It verifies that a majority agrees on the original members, that the removed nodes are
 // running again, and that no additional node is running.
-func (r *ActiveChange) Heal(ctx context.Context) nemesis.Outcome {
+func (r *activeChange) Heal(ctx context.Context) nemesis.Outcome {
 	ctx, cancel := r.Healing(ctx)
 	defer cancel()
 	outcome := nemesis.Outcome{Result: nemesis.ResultHealed, Targets: slices.Concat(r.added, r.Remove),
@@ -395,20 +388,20 @@ func (r *ActiveChange) Heal(ctx context.Context) nemesis.Outcome {
 }
 
 // back takes all remaining steps to restore the original members.
-func (r *ActiveChange) back(ctx context.Context) error {
+func (r *activeChange) back(ctx context.Context) error {
 	if err := r.partition.End(ctx); err != nil {
 		return err
 	}
 	if err := r.scene.RestartExitedLeaders(ctx, slices.Concat(r.added, r.Remove)...); err != nil {
 		return err
 	}
-	if n := len(r.Unfinished); n > 0 && time.Now().Before(r.Pending) {
-		return fmt.Errorf("the last request was %s (%s)", r.Unfinished[n-1].Title(), r.Unfinished[n-1].Outcome())
+	if r.failed.Op != "" && time.Now().Before(r.pending) {
+		return fmt.Errorf("the last request was %s (%s)", r.failed.Title(), r.failed.Outcome())
 	}
-	if time.Now().Before(r.Pending) {
+	if time.Now().Before(r.pending) {
 		return errors.New("an admin command is still pending")
 	}
-	for _, id := range r.Before {
+	for _, id := range r.before {
 		if !slices.Contains(nemesis.IDs(r.Cluster), id) {
 			if _, err := r.nodes.Add(ctx, id); err != nil {
 				return err
@@ -426,7 +419,7 @@ func (r *ActiveChange) back(ctx context.Context) error {
 			forbidExit(r.Cluster, id)
 		}
 	}
-	for _, id := range nemesis.Without(nemesis.IDs(r.Cluster), r.Before...) {
+	for _, id := range nemesis.Without(nemesis.IDs(r.Cluster), r.before...) {
 		if err := r.setMember(ctx, id, false); err != nil {
 			return err
 		}

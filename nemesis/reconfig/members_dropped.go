@@ -19,17 +19,17 @@ type acknowledgment struct {
 
 // expectListing requires that a listing shows an acknowledged change. It does not if an earlier command may still undo
 // the change, or if the system may acknowledge an addition before the node votes.
-func (r *ActiveChange) expectListing(request membership.Request) {
-	features := Features(r.API)
+func (r *activeChange) expectListing(request membership.Request) {
+	features := Features(r.api)
 	provisional := request.Op == membership.Add && (!features.LinearizableList || features.Defers || features.JoinsOnStart)
-	if !provisional && time.Now().After(r.Pending) {
+	if !provisional && time.Now().After(r.pending) {
 		r.acknowledged = &acknowledgment{request, time.Now().Add(PendingTime + cluster.TraitsOf(r.Cluster).Failover)}
 	}
 }
 
 // awaitsListing compares the acknowledged change with r.members, which were requested at a time. It reports whether
 // that change is the wanted one, and may still show. Otherwise it forgets the change, or records it as dropped.
-func (r *ActiveChange) awaitsListing(id string, member bool, listed time.Time) bool {
+func (r *activeChange) awaitsListing(id string, member bool, listed time.Time) bool {
 	a := r.acknowledged
 	if a == nil {
 		return false
@@ -49,7 +49,7 @@ func (r *ActiveChange) awaitsListing(id string, member bool, listed time.Time) b
 }
 
 // withDropped moves the dropped changes into an outcome.
-func (r *ActiveChange) withDropped(o nemesis.Outcome) nemesis.Outcome {
+func (r *activeChange) withDropped(o nemesis.Outcome) nemesis.Outcome {
 	o.DroppedChanges = append(o.DroppedChanges, r.dropped...)
 	r.dropped = nil
 	return o

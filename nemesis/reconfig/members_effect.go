@@ -13,7 +13,7 @@ import (
 
 // proveEffect verifies an installed change by its effect on the quorum. That takes an odd number of voters, so it may
 // make further changes for as long as the proof takes.
-func (r *ActiveChange) proveEffect(ctx context.Context) (test QuorumTest, err error) {
+func (r *activeChange) proveEffect(ctx context.Context) (test QuorumTest, err error) {
 	s := r.scene
 	release, err := exclude(ctx, s)
 	if err != nil {
@@ -24,11 +24,11 @@ func (r *ActiveChange) proveEffect(ctx context.Context) (test QuorumTest, err er
 		return test, err
 	}
 	most := math.MaxInt
-	if b, bounded := r.Cluster.(cluster.Bounded); bounded && len(r.Before)+len(r.added) >= b.Most() {
+	if b, bounded := r.Cluster.(cluster.Bounded); bounded && len(r.before)+len(r.added) >= b.Most() {
 		most = len(r.members)
 	}
 	if joinsOnStart(s) { // such a system may use a new member only once an old one is gone
-		most = min(most, len(r.Before))
+		most = min(most, len(r.before))
 	}
 	var undos []func(context.Context) error
 	for len(r.members)%2 == 0 || len(r.members) > most {
@@ -44,7 +44,7 @@ func (r *ActiveChange) proveEffect(ctx context.Context) (test QuorumTest, err er
 		}
 		undos = append(undos, undo)
 	}
-	test, err = ProveQuorum(ctx, s, r.Before, r.members, &r.partition)
+	test, err = ProveQuorum(ctx, s, r.before, r.members, &r.partition)
 	for _, undo := range undos {
 		if err := undo(ctx); err != nil {
 			return test, fmt.Errorf("undo the change that tested the first: %w", err)
@@ -54,7 +54,7 @@ func (r *ActiveChange) proveEffect(ctx context.Context) (test QuorumTest, err er
 }
 
 // addSpare adds a new node as a voter. Heal removes it if undo does not.
-func (r *ActiveChange) addSpare(ctx context.Context) (undo func(context.Context) error, err error) {
+func (r *activeChange) addSpare(ctx context.Context) (undo func(context.Context) error, err error) {
 	spare, err := r.nodes.Add(ctx, "")
 	if err != nil {
 		return nil, err
@@ -68,16 +68,16 @@ func (r *ActiveChange) addSpare(ctx context.Context) (undo func(context.Context)
 }
 
 // removeFollower removes one of the original members. Heal adds it again if undo does not.
-func (r *ActiveChange) removeFollower(ctx context.Context) (undo func(context.Context) error, err error) {
+func (r *activeChange) removeFollower(ctx context.Context) (undo func(context.Context) error, err error) {
 	leader, _ := nemesis.CurrentLeader(ctx, r.scene.View)
 	// The membership may have a leader of its own, which may be unable to remove itself.
-	i := slices.IndexFunc(r.Before, func(id string) bool {
+	i := slices.IndexFunc(r.before, func(id string) bool {
 		return id != leader && id != r.lister && slices.Contains(r.members, id)
 	})
 	if i < 0 {
 		return nil, errNotObservable
 	}
-	id, stops := r.Before[i], RejoinsEmpty(r.API)
+	id, stops := r.before[i], RejoinsEmpty(r.api)
 	if err = r.setMember(ctx, id, false); err == nil && stops {
 		err = r.dismiss(ctx, id)
 	}

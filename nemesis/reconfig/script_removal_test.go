@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker"
 	"coup/cluster"
 	"coup/history/membership"
 	"coup/internal/judge/proof"
@@ -57,6 +58,7 @@ func (s *memberStore) combine(text string, seed uint64) (events []nemesis.Event,
 	for periodic := active.(nemesis.Periodic); periodic.Rest() >= 0; periodic.Act(s.t.Context()) {
 		time.Sleep(periodic.Rest())
 	}
+	time.Sleep(time.Millisecond) // requests at the same virtual instant would count as concurrent
 	return []nemesis.Event{
 		{ID: 1, Fault: player.ScriptFault, Phase: nemesis.Install, Outcome: installed},
 		{ID: 1, Fault: player.ScriptFault, Phase: nemesis.Heal, Outcome: active.Heal(s.t.Context()),
@@ -114,12 +116,70 @@ func TestAScriptRecordsTheAdditionsThatNeverFinish(t *testing.T) {
 		s.server.Membership.Add = func(context.Context, cluster.Node, cluster.Node) error { return errors.New("timeout") }
 		events, _ := s.combine(removalAndRestart, 1)
 		require.Equal(t, nemesis.ResultNotHealed, events[1].Result)
-		require.Greater(t, len(events[1].Membership.Requests), 1)
-		for _, r := range events[1].Membership.Requests {
+		require.True(t, events[1].Combination.Unrestored)
+		failed := slices.DeleteFunc(events[1].Membership.Requests, func(r membership.Request) bool {
+			return r.Result == membership.OK
+		})
+		require.Greater(t, failed[len(failed)-1].Return-failed[0].Invoke, checker.MaxGap, "in virtual time")
+		for _, r := range failed {
 			require.Equal(t, membership.Add, r.Op)
-			require.Equal(t, membership.Unknown, r.Result)
+			require.Zero(t, r.Client)
 		}
 	})
+}
+
+func TestTheRequestsOfAScriptAreCheckedEvenIfListingsMayBeStale(t *testing.T) {
+	for bug, violates := range map[string]bool{"": false, "refuses what it does": true} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newMemberStore(t, 5, "stale", bug, 1)
+			s.listingLag = 0
+			events, _ := s.combine(removalAndRestart, 1)
+			require.Equal(t, nemesis.ResultHealed, events[1].Result, events[1].Reason)
+			require.Equal(t, violates, errors.As(events[1].Membership.Check(), new(*membership.Violation)))
+			require.Len(t, s.members, 5)
+		})
+	}
+}
+
+// The run judges a node that lags or has exited. That must not become a membership change that never finishes.
+func TestAMajorityIsEnoughToRestoreTheMembersAfterAScript(t *testing.T) {
+	for _, style := range []string{"stale", "linearizable"} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newMemberStore(t, 5, style, "", 1)
+			s.listingLag = 0
+			list := s.server.Membership.List
+			s.server.Membership.List = func(ctx context.Context, at cluster.Node) ([]string, []string, error) {
+				if at.ID == "n5" {
+					return nil, nil, errors.New("connection refused")
+				}
+				return list(ctx, at)
+			}
+			require.NoError(t, s.Kill(t.Context(), "n5"))
+			events, _ := s.combine("remove n2; wait 1s", 1)
+			require.Equal(t, nemesis.ResultHealed, events[1].Result, events[1].Reason)
+			require.Len(t, s.members, 5)
+			require.Equal(t, "dead", s.Processes["n5"].State)
+		})
+	}
+}
+
+// Catches a removal that takes effect after the members count as restored, and a wait for one that is known to be done.
+func TestHealingAScriptWaitsOnlyForAnUndecidedRemoval(t *testing.T) {
+	for _, delay := range []time.Duration{0, 14 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newMemberStore(t, 5, "linearizable", "", 1)
+			remove := s.server.Membership.Remove
+			s.server.Membership.Remove = func(_ context.Context, at, member cluster.Node) error {
+				time.AfterFunc(delay, func() { _ = remove(t.Context(), at, member) })
+				return errors.New("the request timed out")
+			}
+			events, _ := s.combine("remove n2; wait 10s", 1)
+			require.Equal(t, nemesis.ResultHealed, events[1].Result, events[1].Reason)
+			require.Equal(t, delay > 0, events[1].End > 14*time.Second, "in virtual time")
+			time.Sleep(time.Minute)
+			require.Len(t, s.members, 5)
+		})
+	}
 }
 
 func TestARefusedRemovalTestsNothing(t *testing.T) {

@@ -34,7 +34,7 @@ func restartInTurn(ctx context.Context, s *nemesis.Scene, sc *player.Scripted) e
 	restart := func() script.Step {
 		return script.Step{After: rhythm.Downs(turn), Form: script.Start, Nodes: script.Selector{nodes[turn%len(nodes)]}}
 	}
-	sc.Cast = map[string][]string{"first": nodes[:1]}
+	sc.Cast = map[string][]string{"nodes": nodes, "first": nodes[:1]}
 	sc.Held = fmt.Sprintf("after %v: start first", rhythm.Downs(0))
 	sc.More = func(ctx context.Context) ([]script.Step, error) {
 		if err := s.AwaitCaughtUp(ctx, nodes[turn%len(nodes)]); err != nil {

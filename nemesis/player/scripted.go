@@ -195,6 +195,9 @@ func (f *scriptedFault) takeAll(ctx context.Context, steps []script.Step) (compl
 func (f *scriptedFault) injected(ctx context.Context, err error) nemesis.Outcome {
 	p := f.player
 	o := nemesis.Outcome{Targets: p.resolver.Named(f.Targets), Processes: map[string]cluster.ProcessState{}}
+	if cast := f.Cast[f.Targets]; cast != nil { // its order is that in which they are hit
+		o.Targets = cast
+	}
 	for _, a := range p.actions {
 		maps.Copy(o.Processes, a.Install.Processes)
 		o = o.Merge(a.Install.Outcome)

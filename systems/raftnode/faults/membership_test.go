@@ -547,7 +547,7 @@ func TestStopsAreProvenAndHealed(t *testing.T) {
 				require.Len(t, down(), 1)
 				stopped = append(stopped, down()...)
 			}
-			require.ElementsMatch(t, out.Targets, stopped[:len(out.Targets)])
+			require.Equal(t, out.Targets, stopped[:len(out.Targets)])
 			healed := in.Heal(t.Context())
 			require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 			require.Empty(t, healed.Reason)

@@ -424,7 +424,7 @@ func TestConcurrentReconfigEndsWithAnEpisodeOfRoleChanges(t *testing.T) {
 			}
 		})
 	}
-	require.Greater(t, victims, 5)
+	require.Greater(t, victims, 10)
 }
 
 func TestChangeRolesOftenRestartsItsVictimAfterTheHealing(t *testing.T) {

@@ -628,25 +628,6 @@ needs = [`+needs+`]`))
 	}
 }
 
-// Catches a connection for every request for a node's role, and a closed port that goes unnoticed without them.
-func TestThePortOfANodeThatReportsItsTermIsTriedOnceASecond(t *testing.T) {
-	s, err := Read(write(t, `start = ["sh"]
-client = ["sh", "-c", """while read line; do echo '{"result":"ok","knows":["role"],"value":"leader","term":1}'; done"""]`))
-	require.NoError(t, err)
-	c, err := s.Connect(systems.Settings{}, func() []cluster.Node { return nil })
-	require.NoError(t, err)
-	defer c.Close()
-	server := httptest.NewServer(http.NotFoundHandler())
-	responds := func() bool { return c.Observe(t.Context(), cluster.Node{ID: "n1", ClientURL: server.URL}).Error == "" }
-	require.Eventually(t, responds, time.Minute, time.Millisecond)
-	server.Close()
-	s.transport.opened[server.URL] = time.Now().Add(time.Hour)
-	require.True(t, responds())
-	s.transport.opened[server.URL] = time.Now().Add(-portCheckEvery)
-	require.False(t, responds())
-	require.False(t, responds())
-}
-
 // Catches a server without TCP that never counts as ready, and a dead TCP server that does because its client says so.
 func TestReadinessWithoutTCP(t *testing.T) {
 	s, err := Read(write(t, `start = ["sh"]

@@ -30,15 +30,10 @@ const observeTimeout = 2 * time.Second
 
 // Observe implements systems.Connection.
 func (c *connection) Observe(ctx context.Context, node cluster.Node) record.Observation {
-	if c.transport.vouchesFor(node) {
-		return c.observeOpenPort(ctx, node)
-	}
 	o := systems.ObservePort(ctx, node)
 	withoutTCP := c.transport.mayLackTCP(o.Error == "")
 	if o.Error == "" {
-		reported := c.askClient(ctx, node)
-		c.transport.note(node, reported.Error == "" && reported.Term > 0)
-		return reported
+		return c.askClient(ctx, node)
 	}
 	if withoutTCP && c.supports(requestReady) {
 		if reported := c.askClient(ctx, node); reported.Error == "" {
@@ -48,55 +43,12 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) record.Obse
 	return o
 }
 
-// observeOpenPort is Observe for a node that has just accepted a connection and reported its term. It tries the port
-// only if the client fails, because a connection costs half as much as the whole request.
-func (c *connection) observeOpenPort(ctx context.Context, node cluster.Node) record.Observation {
-	reported := c.askClient(ctx, node)
-	if reported.Error == "" {
-		return reported
-	}
-	c.transport.note(node, false)
-	if ctx.Err() != nil {
-		return reported
-	}
-	if port := systems.ObservePort(ctx, node); port.Error != "" {
-		return port
-	}
-	return reported
-}
-
 // A transport learns whether a system serves over TCP. If it does, a closed port means that a node is down, whatever
 // the client says: many clients rely on that, and do not contact the node to answer the request ready.
 type transport struct {
 	mu    sync.Mutex
 	tcp   bool      // a node has accepted a connection
 	since time.Time // of the first attempt
-	// opened holds when a connection to a node's URL was last accepted, if the node has reported a term ever since.
-	opened map[string]time.Time
-}
-
-// portCheckEvery is how often the port of a node is tried while the node reports its term.
-const portCheckEvery = time.Second
-
-// vouchesFor reports whether the node's port need not be tried now.
-func (t *transport) vouchesFor(node cluster.Node) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return time.Since(t.opened[node.ClientURL]) < portCheckEvery
-}
-
-// note records whether a node has just accepted a connection and reported its term.
-func (t *transport) note(node cluster.Node, works bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !works {
-		delete(t.opened, node.ClientURL)
-		return
-	}
-	if t.opened == nil {
-		t.opened = map[string]time.Time{}
-	}
-	t.opened[node.ClientURL] = time.Now()
 }
 
 // tcpHeadStart is how long nodes have to open a TCP port before the client is asked whether they serve without one.

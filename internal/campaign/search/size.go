@@ -37,7 +37,8 @@ func hasToleratedALoss(members []string, e record.Evidence) bool {
 	}
 	return slices.ContainsFunc(faults, func(f record.Fault) bool {
 		acknowledged := func(op history.Op) bool {
-			return op.Outcome == history.OK && op.F.Changes() && op.Invoke >= f.From && op.Return <= f.To
+			needsQuorum := record.IsChange(&op) && op.F != history.Release // a client may release a lock by itself
+			return op.Outcome == history.OK && needsQuorum && op.Invoke >= f.From && op.Return <= f.To
 		}
 		return f.Attempt == record.Installed && excuses.Survivors(members, f) != nil &&
 			slices.ContainsFunc(e.Ops, acknowledged)

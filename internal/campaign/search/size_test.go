@@ -24,6 +24,8 @@ func TestOnlyAWriteWithoutANodeShowsThatAClusterCanSpareIt(t *testing.T) {
 		"acknowledged afterward":  {func(e *record.Evidence) { e.Ops[0].Return = time.Minute }, false},
 		"with an unknown outcome": {func(e *record.Evidence) { e.Ops[0].Outcome = history.Info }, false},
 		"only a read":             {func(e *record.Evidence) { e.Ops[0].F = history.Read }, false},
+		"a read-only transaction": {func(e *record.Evidence) { e.Ops[0].F = history.Txn }, false},
+		"a release":               {func(e *record.Evidence) { e.Ops[0].F = history.Release }, false},
 		"an unproven kill":        {func(e *record.Evidence) { e.Faults[0].Attempt = record.Indeterminate }, false},
 		"only a slow disk":        {func(e *record.Evidence) { e.Faults[0].Halted = nil }, false},
 		"without terms":           {func(e *record.Evidence) { e.Observations[0].Term = 0 }, false},

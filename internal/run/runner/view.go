@@ -84,7 +84,7 @@ func (c *laneView) Serving() []string { return c.claims.serving() }
 var _ reconfig.StragglerView = (*laneView)(nil)
 
 // Stragglers implements reconfig.StragglerView.
-func (c *laneView) Stragglers() *reconfig.Stragglers { return &c.claims.stragglers }
+func (c *laneView) Stragglers() *reconfig.Stragglers { return c.claims.stragglers }
 
 // Leaders implements nemesis.View.
 func (c *laneView) Leaders(ctx context.Context) []string {

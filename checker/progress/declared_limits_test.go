@@ -78,6 +78,17 @@ func TestAnUndeclaredLimitOnValuesIsNoOutage(t *testing.T) {
 	require.Contains(t, fmt.Sprint(found.Unknown), "--value-size")
 }
 
+// Catches the advice to declare a limit, in a run that ended before it had tried a large value without faults.
+func TestARunThatEndedEarlySuggestsNoLimitOnValues(t *testing.T) {
+	e := again()
+	large := failed(write(9, 500, 510, 7))
+	large.Class = largeValues
+	e.Ops = append([]history.Op{large}, e.Ops...)
+	e.Timeline.Quiet, e.Timeline.Again, e.Timeline.Final = 0, 0, 0
+	e.Timeline.Interrupted = true
+	require.NotContains(t, fmt.Sprint(Availability(e, Options{}).Unknown), "max_value_size")
+}
+
 // With one contended lock, nearly every acquire finds it held, and few are granted.
 func TestANodeThatGrantedALockMustGrantOneAgain(t *testing.T) {
 	nodes, options := []string{"n1", "n2", "n3"}, Options{Model: "lock", MinOps: 1}

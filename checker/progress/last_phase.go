@@ -41,7 +41,7 @@ func (a *availability) lastPhase(before, since *Work, whole time.Duration) lastP
 		case lack.class && lack.Asked < minSample && t.Final > 0:
 			p.untested = append(p.untested, lack.String())
 			continue
-		case lack.Kind == largeValues && !a.everSucceeded(largeValues):
+		case lack.Kind == largeValues && lack.Asked >= minSample && !a.everSucceeded(largeValues):
 			m = sizeLimit
 		case lack.neverServed():
 			m = a.neverServed(lack.Node)

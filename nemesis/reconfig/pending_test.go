@@ -52,11 +52,13 @@ func TestOnlyTheNextFaultWaitsForRequestsThatCannotAlterTheRestoredMembers(t *te
 				s.listingLag = 0
 				active, _ := s.install(reconfig.ConcurrentReconfig, 1)
 				time.Sleep(time.Minute)
+				synctest.Wait()
 				api, latest := *s.server.Membership, new(atomic.Pointer[time.Time])
 				s.loseResponses(latest)
 				require.Equal(t, nemesis.ResultHealed, active.Heal(t.Context()).Result)
 				require.Equal(t, waits, time.Since(*latest.Load()) >= reconfig.PendingTime, style)
 
+				synctest.Wait() // for the listings that the healing has abandoned
 				*s.server.Membership = api
 				s.intercept = func(string) error {
 					require.GreaterOrEqual(t, time.Since(*latest.Load()), reconfig.PendingTime, next)
@@ -76,6 +78,7 @@ func TestHealingWaitsForARequestThatCouldAlterTheRestoredMembers(t *testing.T) {
 		s.listingLag = 0
 		active, _ := s.install(reconfig.ConcurrentReconfig, 1)
 		time.Sleep(time.Minute)
+		synctest.Wait()
 		latest := new(atomic.Pointer[time.Time])
 		remove := s.server.Membership.Remove
 		s.server.Membership.Remove = func(ctx context.Context, at, member cluster.Node) error {
@@ -100,6 +103,7 @@ func TestChangeRolesRestsWhileARequestIsPending(t *testing.T) {
 		s := &sharingStore{roleStore: newRoleStore(t, 3, "stale", "", 1)}
 		s.listingLag = 0
 		active, _ := s.install(reconfig.ChangeRoles, 1)
+		synctest.Wait()
 		latest := new(atomic.Pointer[time.Time])
 		s.loseResponses(latest)
 		episodes := active.(nemesis.Periodic)

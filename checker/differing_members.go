@@ -62,6 +62,11 @@ func disturbances(e record.Evidence, f record.Fault) (all []record.Span) {
 		from := cmp.Or(failure.Cut.Start, failure.Start)
 		all = append(all, record.Span{From: from, To: cmp.Or(failure.Healed, record.Never)})
 	}
+	for _, a := range f.Actions {
+		if a.Voters == nil { // it is no membership request
+			all = append(all, record.Span{From: a.Begun, To: a.Cleared})
+		}
+	}
 	if f.Isolation.Length() > 0 {
 		all = append(all, f.Isolation)
 	}

@@ -16,8 +16,8 @@ type Combination struct {
 	// Actions lists all changes to the cluster. One that is not recorded as healed has lasted until the script was.
 	Actions []ScriptAction `json:"actions,omitempty"`
 
-	Voters []string `json:"voters,omitempty"` // as last listed, if the script has removed a member
-	// Unrestored means that all else was healed, but that the member could not be added again.
+	Voters []string `json:"voters,omitempty"` // as last listed, if the script has changed the members
+	// Unrestored means that all else was healed, but that the original members could not be restored.
 	Unrestored bool `json:"unrestored,omitempty"`
 
 	// Summary is nil unless former signatures need it.
@@ -49,10 +49,23 @@ type ScriptAction struct {
 const (
 	HoldMessages       = "hold-messages"
 	StopClients        = "stop-clients"
-	RemoveMember       = "remove-member"
 	Terminate          = "terminate"
 	TransferLeadership = "transfer-leadership"
+	StartSpare         = "start-spare"
+	MoveMember         = "move-member"
+	RemoveMember       = "remove-member"
+	AddVoter           = "add-voter"
+	AddLearner         = "add-learner"
+	PromoteMember      = "promote-member"
+	DemoteMember       = "demote-member"
+	ReplaceMember      = "replace-member" // its targets are the old voter and the new one
 )
+
+// ChangesMembers reports whether the action is a membership request other than a transfer.
+func (a ScriptAction) ChangesMembers() bool {
+	return slices.Contains([]string{MoveMember, RemoveMember, AddVoter, AddLearner, PromoteMember, DemoteMember,
+		ReplaceMember}, a.Name)
+}
 
 // Actions returns the actions that the heal event of a script records. Their events have the ID of the script, and
 // those that no step has undone end like the script.

@@ -68,6 +68,9 @@ type Config struct {
 // Contains reports whether a node is a voter or a learner.
 func (c Config) Contains(node string) bool { return c.roleOf(node) != absent }
 
+// Members returns the voters, followed by the learners.
+func (c Config) Members() []string { return slices.Concat(c.Voters, c.Learners) }
+
 // Equal reports whether both configurations give every node the same role.
 func (c Config) Equal(other Config) bool {
 	return !slices.ContainsFunc(slices.Concat(c.Voters, c.Learners, other.Voters, other.Learners),

@@ -48,7 +48,9 @@ func situationsOf(actions []nemesis.ScriptAction) (situations []string) {
 // actionKinds holds the words for the actions whose names are not words for users.
 var actionKinds = map[string]string{
 	"split": "partition", "kill-node": "crash", "stall-point": "stall", nemesis.HoldMessages: "held-messages",
-	nemesis.RemoveMember: "removal", nemesis.TransferLeadership: "transfer",
+	nemesis.RemoveMember: "removal", nemesis.TransferLeadership: "transfer", nemesis.AddVoter: "addition",
+	nemesis.AddLearner: "learner", nemesis.PromoteMember: "promotion", nemesis.DemoteMember: "demotion",
+	nemesis.ReplaceMember: "replacement", nemesis.MoveMember: "move", nemesis.StartSpare: "spare",
 }
 
 func kindOf(a nemesis.ScriptAction) string {

@@ -11,7 +11,7 @@ import (
 	"coup/checker/record"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
-	"coup/nemesis/reconfig"
+	"coup/nemesis/player"
 )
 
 func doubtful(doubts ...string) checker.Report {
@@ -63,7 +63,7 @@ func TestWaiversSetEachKeyOnce(t *testing.T) {
 func TestDroppedChangesAndLaggingLearnersAreDoubts(t *testing.T) {
 	events := []nemesis.Event{
 		{ID: 1, Fault: "readd", Result: nemesis.ResultSkipped, DroppedChanges: []string{"a", "b"}},
-		{ID: 2, Fault: reconfig.ChangeRoles, LaggingLearners: "n4 does not respond"},
+		{ID: 2, Fault: player.ChangeRoles, LaggingLearners: "n4 does not respond"},
 	}
 	reasons := membershipDoubts(record.Evidence{}, events)
 	require.Len(t, reasons, 2)

@@ -24,11 +24,11 @@ var defaultBackground = []string{"disk", "clocks"}
 // Adaptive reports whether the selection includes the group Default.
 func (s Selection) Adaptive() bool { return s.adaptive }
 
-// OnlySearches reports whether the only selected fault is [player.CombinationFault], or the crash point search of a
+// OnlySearches reports whether the only selected fault plays random scripts, or is the crash point search of a
 // running cluster. Their coverage grows with the number of tries, so the adaptive schedule suits them better than an
 // interval.
 func (s Selection) OnlySearches() bool {
-	if len(s.faults) == 1 && player.Combines(s.faults[0]) {
+	if len(s.faults) == 1 && player.IsRandom(s.faults[0]) {
 		return true
 	}
 	if len(s.faults) != 1 || s.faults[0].Name != crashfault.SearchName || s.faults[0].Custom {

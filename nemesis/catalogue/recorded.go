@@ -6,6 +6,7 @@ import (
 
 	"coup/internal/faultspec"
 	"coup/nemesis"
+	"coup/nemesis/player"
 	"coup/nemesis/primitive"
 )
 
@@ -20,6 +21,9 @@ func KindOf(f nemesis.Fault) *nemesis.Kind {
 // Recorded returns the fault that an event refers to, as far as it can be reconstructed without the system's
 // definition. Class is empty if nothing is known about the fault.
 func Recorded(e nemesis.Event) nemesis.Fault {
+	if e.Fault == player.ChangeRoles && e.Combination == nil && !e.Custom() { // before record version 3, it had no script
+		return nemesis.Fault{Name: e.Fault, Class: nemesis.ClassMembership, Affects: nemesis.SomeTargets}
+	}
 	if f, known := Find(e.Fault); known && !e.Custom() {
 		return f
 	}

@@ -37,7 +37,7 @@ var faults = slices.Concat(
 	primitive.Corruptions,
 	[]nemesis.Fault{reconfig.OldCopy, primitive.Upgrade, reconfig.TornJoin, crashfault.Search, primitive.PowerOff},
 	reconfig.Changes,
-	[]nemesis.Fault{reconfig.Concurrent, reconfig.RoleChanges},
+	[]nemesis.Fault{reconfig.Concurrent},
 	player.Faults,
 	primitive.PodFaults,
 )

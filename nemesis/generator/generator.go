@@ -25,6 +25,7 @@ import (
 type Palette struct {
 	Seed     uint64 // decides how often the cluster has each kind of fault
 	Nodes    int
+	Spares   int           // how many nodes an episode may add; if any, it always changes roles
 	Failover time.Duration // the unit of most times
 
 	Forms      []script.Form // the steps that may begin a fault or a test
@@ -59,18 +60,24 @@ func (p Palette) Combines() bool {
 func Episode(p Palette, rng *rand.Rand) script.Script {
 	e := &episode{Palette: p, Rand: rng}
 	e.length = e.failovers(0.7, 3)
-	e.spares = e.chance(50)
-	e.chooseVictim()
+	e.sparing = e.chance(50)
+	e.chooseCast()
 	e.chooseKinds()
 	e.chooseLoad()
-	for i := range e.number(fewestFaults, mostFaults) {
-		e.addFault(i == 0)
+	faults := e.number(fewestFaults, mostFaults)
+	if p.Spares > 0 {
+		faults -= e.changeBehindVictim()
+	}
+	for i := range faults {
+		e.addFault(i == 0 && p.Spares == 0)
 	}
 	return script.Script{Steps: append(e.body(), e.ending()...)}.Compact()
 }
 
 const (
 	fewestFaults, mostFaults = 2, 7
+	// mostNames bounds the length of a series of steps.
+	mostNames = 20
 	// reactionTime is the longest delay of a fault that reacts to an event.
 	reactionTime = 500 * time.Millisecond
 )
@@ -83,19 +90,18 @@ type episode struct {
 	Palette
 	*rand.Rand
 	length time.Duration // in which faults begin, unless they react to an event
-	// spares means that only the victim stays away for long, so that writes go on.
-	spares  bool
+	// sparing means that only the victim stays away for long, so that writes go on.
+	sparing bool
 	kinds   []kind // with the weights for this episode
 	entries []entry
 	events  []event
 	names   int
 	load    string // of the clients, except in a burst or a focus
 
-	removed string      // the name of the member that it removes; empty if there is none
+	members members
 	slowed  string      // the name of the node whose disk it slows; empty if there is none
 	traps   bool        // it holds messages or loses responses
 	lasting script.Form // the step that ends the victim's absence after the first test; empty if there is none
-	readds  bool        // the removed member is added only after that test
 }
 
 // An entry is a step, and its time if no step before it waits.
@@ -112,7 +118,7 @@ type event struct {
 
 func (e *episode) chooseVictim() {
 	role := script.Follower
-	if e.Nodes == 1 || !e.spares && e.KillsAny && e.chance(35) {
+	if e.Nodes == 1 || !e.sparing && e.KillsAny && e.chance(35) {
 		role = script.Leader
 	}
 	e.add(0, script.Step{Form: script.Choose, Nodes: script.Selector{role}, Name: victim})
@@ -176,7 +182,7 @@ func (e *episode) addFault(first bool) {
 	case len(e.events) > 0 && e.chance(65):
 		cause := e.events[e.IntN(len(e.events))]
 		at := cause.at + e.time(time.Millisecond, reactionTime)
-		if e.chance(60) {
+		if e.chance(60) && (cause.node != victim || e.lasting == "") {
 			k.add(e, at, cause.node)
 		} else {
 			k.add(e, at, e.target(at))
@@ -191,9 +197,9 @@ func (e *episode) addFault(first bool) {
 func (e *episode) excludes(form script.Form) bool {
 	switch form {
 	case script.Hold, script.LoseResponses:
-		return e.traps || e.removed != "" || e.has(script.Transfer)
+		return e.traps || e.members.changed || e.has(script.Transfer)
 	case script.SlowSyncs: // only a running node can be repaired
-		return e.lasting != ""
+		return e.lasting != "" && e.lasting != script.Heal || e.slowed != ""
 	case script.Remove, script.Transfer:
 		return e.traps
 	}
@@ -221,7 +227,7 @@ func (e *episode) pick(kinds []kind) kind {
 // target returns the name of a node for a fault that begins at a time.
 func (e *episode) target(at time.Duration) string {
 	switch roll := e.IntN(100); {
-	case roll < 45 || e.Nodes == 1:
+	case roll < 15, roll < 45 && e.lasting == "", e.Nodes == 1: // another fault would usually end a lasting absence
 		return victim
 	case roll < 75:
 		return e.choose(at, script.Leader)
@@ -264,9 +270,6 @@ func (e *episode) body() (steps []script.Step) {
 	var previous time.Duration
 	state := map[string]script.Step{"load": {Form: script.SetLoad, Load: "steady"}}
 	for _, entry := range e.entries {
-		if entry.Form == script.AwaitCatchUp && state["membership of "+entry.Nodes[0]].Form == script.Remove {
-			continue // it gets no entries
-		}
 		if subject := subjectOf(entry.Step); subject != "" {
 			if latest := state[subject]; latest.String() == entry.String() { // overlapping faults have the same step
 				continue
@@ -289,56 +292,8 @@ func subjectOf(s script.Step) string {
 		return "links of " + s.Nodes[0]
 	case script.Crash, script.Start, script.Pause, script.Resume:
 		return "process of " + s.Nodes[0]
-	case script.Remove, script.Add:
-		return "membership of " + s.Nodes[0]
 	}
 	return ""
-}
-
-// ending tests the cluster as the faults have left it, because any further change could cure it. It then tests a
-// smallest majority, which usually needs the victim, and finally all nodes.
-func (e *episode) ending() (steps []script.Step) {
-	add := func(form script.Form, nodes ...string) { steps = append(steps, script.Step{Form: form, Nodes: nodes}) }
-	if !e.Has(script.RequireCatchUp) {
-		add(script.AwaitCatchUp, script.All)
-		steps[0].Within = 3 * e.Failover
-		return steps
-	}
-	if e.slowed != "" { // it may have been down at the first attempt
-		add(script.Repair, e.slowed)
-	}
-	if e.lastLoad() != "lull" {
-		steps = append(steps, script.Step{Form: script.SetLoad, Load: "lull"})
-	}
-	add(script.RequireWrite)
-	out := script.Selector{script.Minority}
-	switch {
-	case e.lasting != "":
-		out = script.Selector{victim, script.Minority}
-	case e.removed != "": // nodes may still disagree on whether it is a member
-		out = script.Selector{e.removed, script.Minority}
-	case e.Has(script.Elect) && e.chance(25):
-		out = script.Selector{script.Leader, script.Minority}
-	}
-	add(script.Partition, out...)
-	add(script.RequireCatchUp)
-	add(script.HealAll)
-	if e.lasting != "" && e.lasting != script.Heal {
-		add(e.lasting, victim)
-	}
-	if e.readds {
-		add(script.Add, e.removed)
-	}
-	add(script.RequireCatchUp)
-	return steps
-}
-
-// lastLoad returns the load that the body leaves, or "" if it sets none.
-func (e *episode) lastLoad() (load string) {
-	for _, entry := range e.entries {
-		load = cmp.Or(entry.Load, load)
-	}
-	return load
 }
 
 func (e *episode) chance(percent int) bool { return e.IntN(100) < percent }

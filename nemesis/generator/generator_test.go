@@ -1,7 +1,6 @@
 package generator
 
 import (
-	"cmp"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -18,6 +17,12 @@ func fullPalette(nodes int) Palette {
 		KillsAny: true, FailsCalls: true}
 }
 
+func withSpares(nodes, spares int) Palette {
+	p := fullPalette(nodes)
+	p.Spares = spares
+	return p
+}
+
 func episodes(p Palette, count int) (all []script.Script) {
 	for seed := range uint64(count) {
 		p.Seed = seed / 10
@@ -28,7 +33,7 @@ func episodes(p Palette, count int) (all []script.Script) {
 
 // A run stores its episodes as text.
 func TestEveryEpisodeIsAValidScript(t *testing.T) {
-	palettes := []Palette{fullPalette(3), fullPalette(5),
+	palettes := []Palette{fullPalette(3), fullPalette(5), withSpares(3, 2), withSpares(4, 1), withSpares(5, 1),
 		{Nodes: 1, Failover: time.Second, Forms: []script.Form{script.Crash, script.Hold}},
 		{Nodes: 3, Failover: time.Second, Forms: []script.Form{script.Remove, script.Hold}}}
 	for _, p := range palettes {
@@ -64,9 +69,10 @@ func TestSomeEpisodesDelayTheTransferToAReturningVictim(t *testing.T) {
 }
 
 func TestAnEpisodeEndsWithTheTestOfAMajorityAndThenOfAllNodes(t *testing.T) {
-	for _, s := range episodes(fullPalette(5), 300) {
-		assert.Regexp(t, `require write; partition \S*minority; require catch-up; heal; (.*; )?require catch-up$`,
-			s.String())
+	const tests = `require write; partition \S*minority( except victim; \w+ victim)?; require catch-up; (.*; )?heal; ` +
+		`(.*; )?require catch-up$`
+	for _, s := range append(episodes(fullPalette(5), 300), episodes(withSpares(3, 2), 300)...) {
+		assert.Regexp(t, tests, s.String())
 	}
 }
 
@@ -122,18 +128,21 @@ func TestABurstEndsWithinASecondOrWithItsWrites(t *testing.T) {
 	require.Greater(t, bursts, 500)
 }
 
-func TestNoEpisodeWaitsForARemovedMemberToCatchUp(t *testing.T) {
-	for _, s := range episodes(fullPalette(3), 1000) {
-		removed := ""
-		for _, step := range s.Steps {
-			switch step.Form {
-			case script.Remove:
-				removed = cmp.Or(step.Name, step.Nodes[0])
-			case script.Add:
-				removed = ""
-			case script.AwaitCatchUp:
-				require.NotEqual(t, removed, step.Nodes[0], s.String())
-			}
+func TestEveryChangeOfRolesOverlapsOtherFaults(t *testing.T) {
+	all := episodes(withSpares(3, 2), 1000)
+	for _, form := range slices.Concat(script.Changes, script.Preparations) {
+		for _, fault := range []script.Form{script.Isolate, script.Crash, script.StallAt, script.AwaitWrites} {
+			both := func(s script.Script) bool { return s.Has(form) && s.Has(fault) }
+			assert.True(t, slices.ContainsFunc(all, both), "%s with %s", form, fault)
+		}
+	}
+}
+
+func TestAnEpisodeHasNoMoreSparesThanItsPalette(t *testing.T) {
+	for spares := range 3 {
+		for _, s := range episodes(withSpares(3, spares), 300) {
+			made := s.Filter(func(i int) bool { return slices.Contains(script.Spares, s.Steps[i].Form) }).Size()
+			require.True(t, min(1, spares) <= made && made <= spares, s.String())
 		}
 	}
 }

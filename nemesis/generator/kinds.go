@@ -26,7 +26,7 @@ var kinds = []kind{
 	{form: script.CrashAt, weight: 5, repeats: true, add: (*episode).crashPoint},
 	{form: script.StallAt, weight: 4, repeats: true, add: (*episode).stall},
 	{form: script.SlowSyncs, weight: 5, add: (*episode).slowDisk},
-	{form: script.Remove, weight: 14, add: (*episode).remove},
+	{form: script.Remove, weight: 14, add: (*episode).changeMembers},
 	{form: script.Hold, weight: 9, add: (*episode).hold},
 	{form: script.LoseResponses, weight: 2, add: (*episode).loseResponses},
 	{form: script.Maintain, weight: 10, add: (*episode).maintain},
@@ -40,6 +40,7 @@ const backlogTime = 4 * time.Second
 func (e *episode) partition(at time.Duration, node string) {
 	step := script.Step{Form: script.Isolate, Nodes: script.Selector{node}}
 	switch roll := e.IntN(100); {
+	case e.Spares > 0 && at == 0: // the victim must not hear of the changes
 	case roll < 10 && e.Has(script.Drop):
 		step = script.Step{Form: script.Drop, Nodes: step.Nodes, Others: script.Selector{script.Others}}
 	case roll < 20 && e.Has(script.Cut):
@@ -59,7 +60,7 @@ func (e *episode) crash(at time.Duration, node string) {
 	if !e.KillsAny {
 		node = victim
 	}
-	if e.KillsAny && !e.spares && e.chance(12) { // a power loss
+	if e.KillsAny && !e.sparing && e.chance(12) { // a power loss
 		e.on(at, script.Crash, script.All)
 		e.arm(at, node)
 		e.on(at, script.Start, script.All)
@@ -94,7 +95,7 @@ func (e *episode) pause(at time.Duration, node string) {
 
 // stayAway returns when an absence ends. The victim often misses so many writes that it needs a snapshot.
 func (e *episode) stayAway(from time.Duration, node string) (end time.Duration) {
-	if node != victim && e.spares {
+	if node != victim && e.sparing {
 		return from + e.failovers(0.02, 0.5)
 	}
 	if node != victim || e.has(script.AwaitWrites) || e.chance(30) {
@@ -119,8 +120,8 @@ func (e *episode) between(from, to time.Duration) time.Duration {
 // bringBack ends an absence with a step. If the absence is total, it may instead last through the first test, since a
 // returning node cures many hangs.
 func (e *episode) bringBack(at time.Duration, form script.Form, node string, total bool) {
-	unneeded := node == victim && e.lasting == "" && e.removed == "" && e.slowed == ""
-	if total && unneeded && e.Has(script.RequireCatchUp) && e.chance(12) {
+	unneeded := node == victim && e.lasting == "" && e.members.Tolerates(victim) && e.slowed == ""
+	if total && unneeded && e.Has(script.RequireCatchUp) && (e.chance(20) || e.Spares > 0 && e.chance(80)) {
 		e.lasting = form
 		return
 	}
@@ -246,23 +247,23 @@ func (e *episode) elect(at time.Duration, node string) {
 	e.announce(at, node)
 }
 
+// transfer moves the leadership to a node, and often on to others. Only transfers let a victim miss several elections
+// in a cluster of three.
 func (e *episode) transfer(at time.Duration, node string) {
-	e.on(at, script.Transfer, node)
-	e.announce(at, node)
+	for more := true; more; more = e.chance(65) && e.names < mostNames {
+		e.on(at, script.Transfer, node)
+		e.announce(at, node)
+		at += e.failovers(0.1, 0.6)
+		node = e.otherFollower(at)
+	}
 }
 
-func (e *episode) remove(at time.Duration, node string) {
-	if e.lasting != "" { // a smallest majority needs all others
-		node = victim
-	}
-	e.removed = node
-	e.on(at, script.Remove, node)
-	e.announce(at, node)
-	if e.readds = e.Has(script.RequireCatchUp) && e.chance(40); !e.readds {
-		at += e.failovers(0.02, 3)
-		e.on(at, script.Add, node)
-		e.announce(at, node)
-	}
+// otherFollower names a follower other than the victim.
+func (e *episode) otherFollower(at time.Duration) string {
+	name := e.newName(script.Follower)
+	e.add(at, script.Step{Form: script.Choose, Nodes: script.Selector{script.Follower}, Except: script.Selector{victim},
+		Name: name})
+	return name
 }
 
 func (e *episode) hold(at time.Duration, node string) {

@@ -19,28 +19,43 @@ import (
 
 // This file decides which steps the random scripts of a run may have.
 
+// removingFault removes a member and adds it again, and changingFaults make all other changes.
+const removingFault = "late-after-reconfig"
+
+var changingFaults = []string{ChangeRoles, reconfig.ConcurrentReconfig}
+
 // enablers holds the faults that a run must have for a random script to take a step. Whatever a user excludes is
 // therefore also excluded from those scripts.
 var enablers = map[script.Form][]string{
-	script.Isolate:        {"isolate-follower"},
-	script.Drop:           {"isolate-follower", "one-way"},
-	script.Cut:            {"isolate-follower", "bridge"},
-	script.Elect:          {"isolate-leader"},
-	script.AwaitLeader:    {"isolate-leader"},
-	script.Crash:          {"kill-node"},
-	script.Pause:          {"pause-leader"},
-	script.CrashAt:        {"kill-node", crashfault.SearchName},
-	script.StallAt:        {"stall-point"},
-	script.SlowSyncs:      {"slow-fsync"},
-	script.Remove:         {"late-after-reconfig"},
-	script.Transfer:       {reconfig.ChangeRoles},
-	script.Hold:           {"late-after-restart"},
-	script.HoldTransfer:   {"late-after-snapshot"},
-	script.LoseResponses:  {"lose-response"},
-	script.WriteLarge:     {"flood-leader"},
-	script.Flood:          {"flood-leader", "split"},
-	script.StopClients:    nil,
-	script.RequireCatchUp: {"isolate-minority", "split"},
+	script.Isolate:         {"isolate-follower"},
+	script.Drop:            {"isolate-follower", "one-way"},
+	script.Cut:             {"isolate-follower", "bridge"},
+	script.Elect:           {"isolate-leader"},
+	script.AwaitLeader:     {"isolate-leader"},
+	script.Crash:           {"kill-node"},
+	script.Pause:           {"pause-leader"},
+	script.CrashAt:         {"kill-node", crashfault.SearchName},
+	script.StallAt:         {"stall-point"},
+	script.SlowSyncs:       {"slow-fsync"},
+	script.Remove:          {removingFault},
+	script.Add:             {removingFault},
+	script.AddLearner:      changingFaults,
+	script.Promote:         changingFaults,
+	script.Demote:          changingFaults,
+	script.Replace:         changingFaults,
+	script.StartSpare:      changingFaults,
+	script.AddSpareVoter:   changingFaults,
+	script.AddSpareLearner: changingFaults,
+	script.Move:            append([]string{"kill-node"}, changingFaults...),
+	script.RequireRemoval:  changingFaults,
+	script.Transfer:        {ChangeRoles},
+	script.Hold:            {"late-after-restart"},
+	script.HoldTransfer:    {"late-after-snapshot"},
+	script.LoseResponses:   {"lose-response"},
+	script.WriteLarge:      {"flood-leader"},
+	script.Flood:           {"flood-leader", "split"},
+	script.StopClients:     nil,
+	script.RequireCatchUp:  {"isolate-minority", "split"},
 }
 
 // paletteFor returns what random scripts may do to a cluster in a run with some faults. has reports whether the run has
@@ -62,7 +77,7 @@ func paletteFor(c cluster.Cluster, has func(fault string) bool) *generator.Palet
 
 func suitsEpisodes(form script.Form, c cluster.Cluster) bool {
 	switch form {
-	case script.Crash, script.CrashAt:
+	case script.Crash, script.CrashAt, script.Move:
 		// An attached container loses its network when it dies, so its links could not be proven to be restored.
 		return cluster.TraitsOf(c).Attached == nil
 	case script.Isolate, script.Drop, script.Cut, script.Elect, script.AwaitLeader, script.Flood, script.RequireCatchUp:
@@ -96,7 +111,7 @@ func ScriptsOn(c cluster.Cluster, faults, own []nemesis.Fault, restricted bool, 
 			if !sp.generates {
 				return
 			}
-			sp.palette = paletteFor(c, has)
+			sp.palette = paletteFor(c, func(name string) bool { return has(name) || sp.implies(name) })
 			sp.palette.Seed = seed
 			for _, operation := range maintenance.Among(own) {
 				if has(nemesis.UnderLoad.Of(operation)) && nemesis.ToWait(c) == nil {
@@ -106,6 +121,12 @@ func ScriptsOn(c cluster.Cluster, faults, own []nemesis.Fault, restricted bool, 
 		})
 	}
 	return prepared
+}
+
+// implies reports whether the fault's own scripts do what another fault does, even if the run lacks that one.
+func (sp scriptPlayer) implies(fault string) bool {
+	return sp.ofRoles && slices.Contains([]string{removingFault, reconfig.ConcurrentReconfig, "isolate-minority", "split",
+		"isolate-follower"}, fault)
 }
 
 // Generates reports whether the fault is [CombinationFault], and the run leaves it something to combine.
@@ -121,7 +142,9 @@ func (sp scriptPlayer) generate(ctx context.Context, s *nemesis.Scene) script.Sc
 	}
 	palette := *sp.palette
 	palette.Failover = sp.failoverOn(s.Cluster).Round(100 * time.Millisecond)
-	if !liveness.OwesProgress(ctx, s) {
+	if sp.ofRoles { // the first step shows that the system makes progress
+		palette.Spares = sparesFor(s.Cluster)
+	} else if !liveness.OwesProgress(ctx, s) {
 		palette = palette.Without(script.RequireCatchUp, script.Flood)
 	}
 	if _, err := liveness.WriterOf(s); err != nil {

@@ -17,18 +17,21 @@ import (
 
 // The faults that play scripts.
 const (
-	ScriptFault      = "script"      // plays a user's script
-	CombinationFault = "combination" // plays a new random script each time
+	ScriptFault      = "script"       // plays a user's script
+	CombinationFault = "combination"  // plays a new random script each time
+	ChangeRoles      = "change-roles" // the same, but each script has spare nodes, and changes the members
 )
 
 // Faults lists those faults.
-var Faults = []nemesis.Fault{scriptPlayer{generates: true}.fault(), scriptPlayer{}.fault()}
+var Faults = []nemesis.Fault{scriptPlayer{generates: true, ofRoles: true}.fault(),
+	scriptPlayer{generates: true}.fault(), scriptPlayer{}.fault()}
 
-// A scriptPlayer describes [ScriptFault] or [CombinationFault].
+// A scriptPlayer describes one of them.
 type scriptPlayer struct {
 	playOptions
 	script    script.Script // may be empty if it generates one
 	generates bool
+	ofRoles   bool
 	palette   *generator.Palette // nil until the cluster is known
 }
 
@@ -36,6 +39,18 @@ func (sp scriptPlayer) fault() nemesis.Fault {
 	f := nemesis.Fault{Proof: "each step is verified like the fault that does the same alone", Class: nemesis.ClassOther, OnRequest: true,
 		Minimum: 1, Takes: nemesis.ClaimEverything, Patience: 2 * time.Minute, Effect: sp.effect(), Do: sp.install}
 	f = f.Configured(&sp)
+	if sp.ofRoles {
+		f.Name = ChangeRoles
+		f.Strategy = "roles"
+		f.Summary = "play a random script that adds, promotes, demotes, replaces and removes members during other faults"
+		f.Details = "Before it heals them, a smallest majority must acknowledge a write, catch up and remove a member."
+		f.Class = nemesis.ClassMembership
+		f.Minimum = 3
+		f.RealNodes = true
+		f.Systems = "any system with a membership API"
+		f.Uses = []nemesis.Ability{nemesis.ToGrow, toChangeMembers, nemesis.ToKill, nemesis.ToCut, nemesis.RoomForOne}
+		return f
+	}
 	if sp.generates {
 		f.Name = CombinationFault
 		f.Strategy = CombinationFault
@@ -141,11 +156,15 @@ func (sp scriptPlayer) install(ctx context.Context, scene *nemesis.Scene) (nemes
 	}
 	p := newPlayer(s, scene, watcher, sp.playOptions)
 	p.generated = sp.generates
+	p.ofRoles = sp.ofRoles
 	return p, nemesis.Outcome{Result: nemesis.ResultInstalled, Combination: &nemesis.Combination{Script: s.String()}}
 }
 
 // Combines reports whether the fault is the built-in [CombinationFault].
-func Combines(f nemesis.Fault) bool {
+func Combines(f nemesis.Fault) bool { return IsRandom(f) && f.Name == CombinationFault }
+
+// IsRandom reports whether the fault is the built-in [CombinationFault] or [ChangeRoles].
+func IsRandom(f nemesis.Fault) bool {
 	sp := nemesis.ConfigOf[scriptPlayer](f)
 	return sp != nil && sp.generates
 }

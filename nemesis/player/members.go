@@ -1,6 +1,7 @@
 package player
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,9 @@ import (
 	"coup/cluster"
 	"coup/history/membership"
 	"coup/nemesis"
+	"coup/nemesis/internal/roles"
 	"coup/nemesis/reconfig"
+	"coup/nemesis/script"
 )
 
 // This file has the steps that send membership requests. They destroy no state: a removed node keeps its data.
@@ -21,30 +24,40 @@ const sendTime = 300 * time.Millisecond
 // playerMembers holds the membership requests of a script. They are made one after another in the background, because
 // the next steps may be there to keep them from committing.
 type playerMembers struct {
-	changed []string      // the members that a step has tried to remove
-	idle    chan struct{} // closed once the latest request has ended; nil before the first
+	planned   roles.Model   // assumes that the requests that have not ended will have unknown outcomes
+	requested bool          // a step has changed the members, or has tried to
+	leaving   []string      // the nodes that may exit at any moment, because they were removed
+	idle      chan struct{} // closed once the latest request has ended; nil before the first
 
 	// These belong to the requests until they are idle.
-	removal *removal // nil before the first
-	refused string   // a member whose removal was refused
+	driver  *reconfig.Driver // nil before the first
+	model   roles.Model
+	listed  membership.Config // by a majority, most recently
+	changes []memberChange    // since the members were last seen to be the original ones
+	refused string            // a clause on the first request that was refused
 }
 
-// former returns the node that may not be a member now, if there is one. The requests must be idle.
-func (m *playerMembers) former() []string {
-	if m.removal == nil || m.removal.action.Heal.Result == nemesis.ResultHealed {
-		return nil
-	}
-	return []string{m.removal.member}
+// reset sets the members, which all nodes know.
+func (m *playerMembers) reset(nodes []string, members membership.Config) {
+	m.model = roles.New(nodes, members)
+	m.planned = m.model
+	m.listed = members
 }
 
-// toRemoveMember requires that a member can be removed and added again while all processes keep running.
-func toRemoveMember(c cluster.Cluster) error {
-	a := reconfig.API(c)
-	if _, grows := c.(cluster.Grower); a == nil || !grows || cluster.IsSequential(c) {
+// memberOps holds the request of each step that changes a member.
+var memberOps = map[script.Form]membership.Op{
+	script.Remove: membership.Remove, script.Add: membership.Add, script.AddLearner: membership.AddLearner,
+	script.Promote: membership.Promote, script.Demote: membership.Demote, script.Replace: roles.Replace,
+	script.AddSpareVoter: membership.Add, script.AddSpareLearner: membership.AddLearner,
+}
+
+// toChangeMembers requires a system whose members change only on request.
+func toChangeMembers(c cluster.Cluster) error {
+	if _, grows := c.(cluster.Grower); reconfig.API(c) == nil || !grows || cluster.IsSequential(c) {
 		return reconfig.ErrNoMembershipAPI
 	}
-	if reconfig.RejoinsEmpty(a) || a.AddedFirst() || reconfig.Features(a).JoinsOnStart {
-		return reconfig.ErrRejoinsEmpty
+	if reconfig.Features(c).JoinsOnStart { // a majority of its members may lack the data
+		return errors.New("a system with a request to add a member")
 	}
 	if len(c.Nodes()) < 3 {
 		return errors.New("at least 3 nodes")
@@ -52,12 +65,34 @@ func toRemoveMember(c cluster.Cluster) error {
 	return nemesis.ToReportLeader(c)
 }
 
-func toTransferLeadership(c cluster.Cluster) error {
-	if a := reconfig.API(c); a == nil || cluster.IsSequential(c) || !reconfig.Features(a).Transfers {
-		return errors.New("a system that can transfer its leadership")
+// toRejoin requires that a member can be removed and added again while all processes keep running.
+func toRejoin(c cluster.Cluster) error {
+	if a := reconfig.API(c); a != nil && (reconfig.RejoinsEmpty(a) || a.AddedFirst()) {
+		return reconfig.ErrRejoinsEmpty
 	}
-	return nemesis.ToReportLeader(c)
+	return toChangeMembers(c)
 }
+
+// having requires a feature of the membership API. system describes one that has it.
+func having(system string, has func(cluster.MembershipFeatures) bool) nemesis.Ability {
+	return func(c cluster.Cluster) error {
+		if reconfig.API(c) == nil || cluster.IsSequential(c) || !has(reconfig.Features(c)) {
+			return errors.New(system)
+		}
+		return nemesis.ToReportLeader(c)
+	}
+}
+
+var (
+	toHaveLearners = having("a system with learners", func(f cluster.MembershipFeatures) bool { return f.Learners })
+	toDemote       = having("a system that can demote a voter", func(f cluster.MembershipFeatures) bool { return f.Demotes })
+	toReplace      = having("a system that can replace a voter in one request",
+		func(f cluster.MembershipFeatures) bool { return f.Replaces })
+	toMove = having("a system whose members can change their address",
+		func(f cluster.MembershipFeatures) bool { return f.Moves })
+	toTransferLeadership = having("a system that can transfer its leadership",
+		func(f cluster.MembershipFeatures) bool { return f.Transfers })
+)
 
 // request queues a request, and waits briefly until that calls sending or ends.
 func (p *player) request(ctx context.Context, send func(ctx context.Context, sending func())) {
@@ -84,6 +119,7 @@ func (p *player) request(ctx context.Context, send func(ctx context.Context, sen
 func (p *player) awaitMembers() {
 	if p.members.idle != nil {
 		<-p.members.idle
+		p.members.planned = p.members.model
 	}
 }
 
@@ -95,50 +131,33 @@ func (p *player) connectedLeader() (string, error) {
 	return p.awaitLeaderAmong(slices.DeleteFunc(slices.Clone(p.nodes), p.isAbsent), electionFailovers*p.failover)
 }
 
-func (p *player) remove(ctx context.Context, s selected) error {
-	member := s.nodes[0]
+// changeMember queues the request of a step, unless the cluster might not survive it.
+func (p *player) changeMember(ctx context.Context, s selected) error {
+	step := roles.Step{Op: memberOps[s.Form], Node: s.nodes[0]}
+	if s.Form == script.Replace {
+		step.Node, step.Old = s.others[0], s.nodes[0]
+	}
+	after := p.members.planned.After(step, membership.Unknown)
+	if !after.Tolerates() {
+		return errors.New("too few voters would be left for a majority of every configuration so far")
+	}
 	leader, err := p.connectedLeader()
 	if err != nil {
 		return err
 	}
-	p.members.changed = append(p.members.changed, member)
+	p.members.planned = after
+	p.members.requested = true
+	queued := p.now()
 	p.request(ctx, func(ctx context.Context, sending func()) {
-		if slices.Contains(p.members.former(), member) {
-			return
-		}
-		if !p.beginRemoval(ctx, leader, member) {
-			p.members.refused = member
+		leader := cmp.Or(p.watch().Leader(queued, ""), leader)
+		if !p.openDriver(ctx, leader) {
+			p.members.refused = cmp.Or(p.members.refused, "could not confirm that all nodes were voters")
 			return
 		}
 		sending()
-		switch p.changeMember(ctx, membership.Remove, leader) {
-		case membership.Refused:
-			p.members.refused = member
-			p.confirmMember(ctx)
-		case membership.Unknown: // the next steps have often made it fail
-			p.awaitMember(ctx, false, p.failover)
-		default:
-			p.awaitMember(ctx, false, reconfig.AdminTimeout+p.failover)
-		}
-	})
-	return nil
-}
-
-func (p *player) add(ctx context.Context, s selected) error {
-	member := s.nodes[0]
-	if !slices.Contains(p.members.changed, member) {
-		return nil
-	}
-	p.request(ctx, func(ctx context.Context, sending func()) {
-		if !slices.Contains(p.members.former(), member) {
-			return
-		}
-		// A removal that is still undecided is left to the healing.
-		if p.members.removal.action.Install.Result != nemesis.ResultInstalled && !p.awaitMember(ctx, false, p.failover) {
-			return
-		}
-		if !p.members.removal.Undecided() && p.addAgain(ctx, sending) {
-			p.confirmMember(ctx)
+		if p.sendChange(ctx, leader, step) == membership.Refused {
+			p.members.refused = cmp.Or(p.members.refused, fmt.Sprintf("asked to %s %s, which the leader refused",
+				s.Form.Verb(), s.nodes[0]))
 		}
 	})
 	return nil
@@ -150,8 +169,10 @@ func (p *player) transfer(ctx context.Context, s selected) error {
 	if err != nil || leader == successor {
 		return err
 	}
+	queued := p.now()
 	p.request(ctx, func(ctx context.Context, sending func()) {
-		if slices.Contains(p.members.former(), successor) {
+		leader := cmp.Or(p.watch().Leader(queued, ""), leader)
+		if leader == successor || !slices.Contains(p.members.model.Voters(), successor) {
 			return
 		}
 		admin := reconfig.API(p.scene.Cluster).Administer(p.scene.Cluster.Nodes())
@@ -177,31 +198,20 @@ func (p *player) transfer(ctx context.Context, s selected) error {
 	return nil
 }
 
-// checkListings asks the connected members for the members, which they may have learned from a snapshot or from their
-// disks. The requests must be idle.
-func (p *player) checkListings(ctx context.Context) {
-	if m := p.members.removal; m != nil && m.ChecksListings() {
-		for _, node := range nemesis.Without(p.majority(), p.members.former()...) {
-			p.list(ctx, node)
-		}
-	}
-}
-
-// healMembers adds a removed member again if all else is healed, and adds the listings to the outcome.
+// healMembers restores the original members if all else is healed, and adds the requests to the outcome.
 func (p *player) healMembers(ctx context.Context, o nemesis.Outcome) nemesis.Outcome {
-	m := p.members.removal
-	if m == nil {
+	m := &p.members
+	if m.driver == nil {
 		return o
 	}
 	record := o.Combination
 	if o.Result == nemesis.ResultHealed {
-		restored := m.Heal(ctx)
-		o = o.Merge(restored)
+		o = o.Merge(m.driver.Heal(ctx))
 		record.Unrestored = o.Result != nemesis.ResultHealed
-		record.Voters = m.voters
+		record.Voters = m.listed.Voters
 	}
 	o.Combination = record
-	if h := m.History(); h.Stats().Listings > 0 || record.Unrestored { // otherwise nothing could be checked
+	if h := m.driver.History(); h.Stats().Listings > 0 || record.Unrestored { // otherwise nothing could be checked
 		o.Membership = h
 	}
 	return o

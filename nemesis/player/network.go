@@ -81,12 +81,18 @@ func (p *player) elect(ctx context.Context, s selected) error {
 	if candidate == former {
 		return nil
 	}
-	voters := nemesis.Without(nemesis.Shuffled(p.nodes, p.scene.Rand), candidate, former)
-	voters = slices.DeleteFunc(voters, p.isAbsent)
-	if len(voters) < len(p.nodes)/2 || p.isAbsent(candidate) {
+	voters := slices.DeleteFunc(nemesis.Shuffled(p.nodes, p.scene.Rand), func(node string) bool {
+		return !p.members.planned.MayVote(node)
+	})
+	if !slices.Contains(voters, candidate) {
+		return errors.New(candidate + " is not a voter")
+	}
+	needed := len(voters) / 2
+	voters = slices.DeleteFunc(nemesis.Without(voters, candidate, former), p.isAbsent)
+	if len(voters) < needed || p.isAbsent(candidate) {
 		return errors.New("too few nodes are connected")
 	}
-	voters = slices.Sorted(slices.Values(voters[:len(p.nodes)/2]))
+	voters = slices.Sorted(slices.Values(voters[:needed]))
 	rest := nemesis.Without(nemesis.Without(p.nodes, candidate), voters...)
 	// The voters lose the leader first, so that the candidate's log is at least as long as theirs.
 	p.cutLinks(ctx, voters, append(nemesis.Between(voters, rest), nemesis.AllLinks(voters)...)).owners = s.nodes

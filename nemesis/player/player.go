@@ -15,6 +15,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/crashpoint"
+	"coup/history/membership"
 	"coup/internal/random"
 	"coup/nemesis"
 	"coup/nemesis/liveness"
@@ -54,6 +55,8 @@ type player struct {
 	resolver *script.Resolver
 	// generated means that the script has tested something as soon as one of its actions is proven.
 	generated bool
+	// ofRoles means that one of those actions must be a change of the members or of the leader.
+	ofRoles bool
 	// builtIn means that the script is that of a [scripted] fault. It then knows the leader from its scene and from its
 	// waits, which ask the nodes themselves, because the moment after an election matters.
 	builtIn bool
@@ -81,6 +84,8 @@ type player struct {
 	firstChange, lastChange time.Duration // when steps changed the cluster; 0 until then
 	unfinished              string        // the first reason why a step was omitted, as for Outcome.Untested
 
+	healed nemesis.Outcome // of all but the members, which may take further attempts
+
 	mu        sync.Mutex
 	finished  bool
 	taken     map[int]script.Step // by index, in the form that repeats what has happened
@@ -107,9 +112,14 @@ func newPlayer(s script.Script, scene *nemesis.Scene, w nemesis.Watcher, o playO
 	return p
 }
 
-// findNodes looks up the nodes of the cluster, which only a fault that overlaps the script can change.
+// findNodes looks up the nodes of the cluster, which only a preparation or a fault that overlaps the script can change.
 func (p *player) findNodes() {
 	p.nodes = nemesis.IDs(p.scene.Cluster)
+	if !p.members.requested && p.members.idle == nil {
+		p.members.reset(p.nodes, membership.Config{Voters: slices.Sorted(slices.Values(p.nodes))})
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	for _, node := range append(slices.Clone(p.nodes), p.scene.Leader) { // a simulation may have added the leader
 		if p.processes[node] == nil {
 			p.processes[node] = &playerProcess{gate: make(gate, 1)}
@@ -168,7 +178,7 @@ func (p *player) play(ctx context.Context) {
 		defer p.mu.Unlock()
 		p.finished = true
 	}()
-	if p.script.Has(script.Remove) {
+	if p.script.Has(script.Changes...) || p.script.Has(script.Preparations...) {
 		p.await(reconfig.StragglerWait(p.scene), nil)
 	}
 	p.began = p.now()
@@ -182,16 +192,14 @@ func (p *player) play(ctx context.Context) {
 			return
 		}
 		p.noteOmission(step, err)
-		if p.healing.Err() != nil {
+		if p.healing.Err() != nil || err != nil && slices.Contains(script.Preparations, step.Form) {
 			return
 		}
 	}
 	p.disarmAll()
 	p.awaitMembers()
 	p.checkListings(ctx)
-	if refused := p.members.refused; refused != "" && p.unfinished == "" {
-		p.unfinished = "asked to remove " + refused + ", which the leader refused"
-	}
+	p.unfinished = cmp.Or(p.unfinished, p.members.refused)
 	_ = p.holdIfStuck(ctx) // the run has recorded an outage
 }
 
@@ -237,8 +245,9 @@ func (p *player) take(ctx context.Context, index int) (err error) {
 		return err
 	}
 	err = handler.take(p, ctx, s)
-	// A wait that has given up has still taken its time. A crash point counts only once it is hit.
-	if !s.Form.Arms() && (err == nil || !handler.disturbs) {
+	// A wait that has given up has still taken its time, and a preparation may have failed halfway. A crash point counts
+	// only once it is hit.
+	if !s.Form.Arms() && (err == nil || !handler.disturbs || slices.Contains(script.Preparations, s.Form)) {
 		p.recordStep(index, s.Step)
 	}
 	return err
@@ -290,11 +299,14 @@ func (p *player) Heal(ctx context.Context) nemesis.Outcome {
 	p.work.Wait()
 	p.proofs.Wait()
 	p.startClients()
-	// The held bytes follow the links, because a partition may keep their sender from retransmitting them.
-	parts := nemesis.Compose(p.scene.Cluster).Then(p.healProcesses).Then(p.healMachines)
-	parts.Then(p.healNetwork).Then(p.healConnections)
-	parts.Failure = p.failure
-	o := parts.Heal(ctx)
+	if p.healed.Result != nemesis.ResultHealed || p.members.driver == nil { // the driver may have removed some nodes
+		// The held bytes follow the links, because a partition may keep their sender from retransmitting them.
+		parts := nemesis.Compose(p.scene.Cluster).Then(p.healProcesses).Then(p.healMachines)
+		parts.Then(p.healNetwork).Then(p.healConnections)
+		parts.Failure = p.failure
+		p.healed = parts.Heal(ctx)
+	}
+	o := p.healed
 	o.Combination = new(nemesis.Combination)
 	o = p.healMembers(ctx, o)
 	o.Maintenance = p.endMaintenance(ctx, o.Result == nemesis.ResultHealed)
@@ -318,6 +330,11 @@ type playerCluster struct {
 
 func (c playerCluster) Nodes() []string { return c.nodes }
 
+func (c playerCluster) Dispensable(down []string) (voters []string, count int) {
+	foreign := nemesis.Without(down, c.nodes...) // a node that a simulation has added may lead
+	return c.members.planned.Steady(), c.members.planned.Margin(down...) - len(foreign)
+}
+
 func (c playerCluster) Shuffle(n int, swap func(i, j int)) { c.scene.Rand.Shuffle(n, swap) }
 
 func (c playerCluster) LatestLeader() string {
@@ -332,7 +349,7 @@ func (c playerCluster) Leader() (string, error) {
 	if c.builtIn || !c.mayHaveQuorum() {
 		return c.LatestLeader(), nil
 	}
-	if c.majority() == nil || c.isHolding() || len(c.members.changed) > 0 { // there need not be an election
+	if c.majority() == nil || c.isHolding() || c.members.requested { // there need not be an election
 		return c.awaitLeaderAmong(c.nodes, electionFailovers*c.failover)
 	}
 	return c.awaitLeaderAmong(c.nodes, 0)

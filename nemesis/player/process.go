@@ -71,7 +71,8 @@ func (p *player) isRunning(ctx context.Context, node string) bool {
 func (p *player) mayHang(node string) bool {
 	status := p.watcher.Watch().Node(node)
 	due := time.Duration(p.processes[node].resumed.Load()) + silenceAllowed + cluster.TraitsOf(p.scene.Cluster).Start
-	return len(p.breakages) == 0 && !status.Responded && status.Asked > due && slices.Contains(p.majority(), node)
+	return len(p.breakages) == 0 && !status.Responded && status.Asked > due &&
+		slices.Contains(p.cleanSide(p.members.planned.MayServe), node)
 }
 
 // checkStrikable returns an error unless the nodes run and respond. The run must judge one that has exited or hangs,
@@ -84,6 +85,8 @@ func (p *player) checkStrikable(ctx context.Context, nodes []string) error {
 			return fmt.Errorf("%s has crashed", node)
 		case p.processes[node].paused != nil:
 			return fmt.Errorf("%s is paused", node)
+		case slices.Contains(p.members.leaving, node):
+			return fmt.Errorf("%s may exit, because it was removed", node)
 		case p.builtIn: // it strikes regardless, as a single fault does
 		case !p.isRunning(ctx, node):
 			return fmt.Errorf("%s has exited", node)
@@ -264,7 +267,9 @@ func (p *player) restartExited(ctx context.Context) {
 		return
 	}
 	for _, node := range view.ExitedLeaders() {
+		p.mu.Lock() // a step may be adding a spare node
 		process := p.processes[node]
+		p.mu.Unlock()
 		if process == nil {
 			continue
 		}

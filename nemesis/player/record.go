@@ -90,11 +90,14 @@ func (p *player) withRecord(o nemesis.Outcome) nemesis.Outcome {
 			}
 		}
 	}
+	proven := func(a *nemesis.ScriptAction) bool {
+		changesRoles := a.ChangesMembers() || a.Name == nemesis.TransferLeadership
+		return a.Install.Result == nemesis.ResultInstalled && (changesRoles || !p.ofRoles)
+	}
 	switch {
-	case !p.generated && p.unfinished != "":
+	case p.unfinished != "" && (!p.generated || p.ofRoles && !slices.ContainsFunc(p.actions, proven)):
 		o.Untested = p.unfinished
-	case !slices.ContainsFunc(p.actions,
-		func(a *nemesis.ScriptAction) bool { return a.Install.Result == nemesis.ResultInstalled }):
+	case !slices.ContainsFunc(p.actions, proven):
 		o.Untested = "ended before any of its actions was proven"
 	}
 	return o

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/history/membership"
 	"coup/nemesis"
 	"coup/nemesis/liveness"
 	"coup/nemesis/reconfig"
@@ -50,10 +51,53 @@ func (p *player) requireCatchUp(ctx context.Context, _ selected) error {
 	if err != nil {
 		return err
 	}
-	if err := test.RequireProgress(ctx, test.Connected); err != nil {
+	replicas := p.members.model.Voters()
+	if p.members.driver != nil && p.members.driver.LearnersKeepUp() {
+		replicas = p.members.model.Members()
+	}
+	if err := test.RequireProgress(ctx, replicas); err != nil {
 		return err
 	}
 	p.checkListings(ctx)
+	return nil
+}
+
+// requireRemoval requires the connected majority to remove a voter that it cannot reach, or else a learner.
+func (p *player) requireRemoval(ctx context.Context, _ selected) error {
+	test, err := p.testOfMajority()
+	if err != nil {
+		return err
+	}
+	m := &p.members
+	var kept []string
+	stops := toRejoin(p.scene.Cluster) != nil
+	if stops { // its exit would look like a failure to restart or to resume it
+		kept = p.where(p.nodes, func(process *playerProcess) bool { return process.down != nil || process.paused != nil })
+	}
+	down := nemesis.Without(p.nodes, test.Connected...)
+	step, possible := m.model.Removal(down, kept)
+	if !possible {
+		return errors.New("no voter is absent, and there is no learner")
+	}
+	leader, err := p.connectedLeader()
+	if err != nil {
+		return err
+	}
+	if !p.openDriver(ctx, leader) {
+		return errors.New("it could not confirm that all nodes were voters")
+	}
+	if m.requested = true; stops {
+		m.leaving = append(m.leaving, step.Node)
+	}
+	voters := nemesis.Without(m.model.Steady(), down...)
+	m.model = m.model.After(step, membership.Unknown)
+	m.planned = m.model
+	p.beginChange(step)
+	defer p.disturb()
+	if err := m.driver.RequireRemoval(ctx, test, voters, step); err != nil {
+		return err
+	}
+	p.awaitListing(ctx, step, p.failover)
 	return nil
 }
 
@@ -72,15 +116,19 @@ func (p *player) testOfMajority() (liveness.Test, error) {
 	if err := p.checkTestable(); err != nil {
 		return liveness.Test{}, err
 	}
-	connected := nemesis.Without(p.majority(), p.members.former()...)
+	strangers := append(p.members.model.Strangers(), p.members.leaving...)
+	connected := nemesis.Without(p.majority(), strangers...)
 	absence := reconfig.LeaderPartitioned
-	if slices.ContainsFunc(p.nodes, p.isHalted) || len(p.members.former()) > 0 {
+	if slices.ContainsFunc(p.nodes, p.isHalted) || len(strangers) > 0 {
 		absence = "down, partitioned or removed"
 	}
 	test := liveness.Test{Scene: p.scene, Connected: connected, Grace: p.lastChange - p.firstChange,
 		Situation: liveness.Situation(nemesis.Without(p.nodes, connected...), absence, connected)}
 	if p.script.Has(script.Exits...) {
 		test.Grace += cluster.TraitsOf(p.scene.Cluster).Restart(len(p.nodes))
+	}
+	if p.script.Has(script.StartSpare) { // it begins without any data
+		test.Grace += cluster.TraitsOf(p.scene.Cluster).Start
 	}
 	return test, nil
 }
@@ -89,8 +137,6 @@ func (p *player) testOfMajority() (liveness.Test, error) {
 func (p *player) checkTestable() error {
 	_, judges := p.scene.View.(liveness.Referee)
 	_, watched := p.scene.Service(time.Now())
-	// A node that has missed a change counts votes in the configuration before it.
-	voters := nemesis.Without(p.majority(), p.members.changed...)
 	switch {
 	case p.healing.Err() != nil:
 		return errCutShort
@@ -102,29 +148,35 @@ func (p *player) checkTestable() error {
 		return errors.New("messages are held, so the cluster need not make progress")
 	case slices.ContainsFunc(p.maintenance.actions, func(m *maintenanceCalls) bool { return !m.stopped }):
 		return errors.New("maintenance is running, so the cluster need not make progress")
-	case 2*len(voters) <= len(p.nodes):
+	case p.majority() == nil:
 		return errors.New("no majority was connected and cleanly apart from the other running nodes")
 	}
 	return nil
 }
 
-// majority returns the [cleanMajority] that the steps so far have left.
-func (p *player) majority() []string {
+// majority returns the clean side that has a majority of every configuration so far, or nil. A node that has missed a
+// change counts votes in the configuration before it.
+func (p *player) majority() []string { return p.cleanSide(p.members.planned.Tolerates) }
+
+// cleanSide returns the [cleanMajority] that the steps so far have left. serves reports whether the cluster has a
+// majority without some nodes.
+func (p *player) cleanSide(serves func(down ...string) bool) []string {
 	running := slices.DeleteFunc(slices.Clone(p.nodes), p.isHalted)
-	return cleanMajority(running, p.cutNow(), len(p.nodes))
+	isMajority := func(side []string) bool { return serves(nemesis.Without(p.nodes, side...)...) }
+	return cleanMajority(running, p.cutNow(), isMajority)
 }
 
-// cleanMajority returns the running nodes that are a majority of a cluster of the given size, are connected to
-// each other, and have no link with any other running node. It returns nil if there are none. A correct system may stop
-// serving under a partial partition, in which a node can disrupt a leader that it cannot hear.
-func cleanMajority(running []string, cut []cluster.Link, size int) []string {
+// cleanMajority returns the running nodes that are a majority, are connected to each other, and have no link with any
+// other running node. It returns nil if there are none. A correct system may stop serving under a partial partition, in
+// which a node can disrupt a leader that it cannot hear.
+func cleanMajority(running []string, cut []cluster.Link, isMajority func(side []string) bool) []string {
 	for _, node := range running {
 		side := slices.DeleteFunc(slices.Clone(running), func(other string) bool {
 			return slices.Contains(cut, cluster.Link{From: node, To: other})
 		})
 		inside := nemesis.AllLinks(side)
 		across := nemesis.Between(side, nemesis.Without(running, side...))
-		if 2*len(side) > size && len(nemesis.LinksWithout(inside, cut)) == len(inside) &&
+		if isMajority(side) && len(nemesis.LinksWithout(inside, cut)) == len(inside) &&
 			len(nemesis.LinksWithout(across, cut)) == 0 {
 			return side
 		}

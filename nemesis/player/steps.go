@@ -52,9 +52,18 @@ var handlers = map[script.Form]handler{
 	script.SlowSyncs:  {(*player).slowSyncs, true, []nemesis.Ability{toSlowDisks}},
 	script.Repair:     {(*player).repair, true, nil},
 
-	script.Remove:   {(*player).remove, true, []nemesis.Ability{toRemoveMember}},
-	script.Add:      {(*player).add, true, []nemesis.Ability{toRemoveMember}},
-	script.Transfer: {(*player).transfer, true, []nemesis.Ability{toTransferLeadership}},
+	script.StartSpare:      {(*player).addSpare, true, []nemesis.Ability{toRejoin, nemesis.ToKill}},
+	script.AddSpareVoter:   {(*player).addSpare, true, []nemesis.Ability{toChangeMembers, nemesis.ToKill}},
+	script.AddSpareLearner: {(*player).addSpare, true, []nemesis.Ability{toChangeMembers, toHaveLearners, nemesis.ToKill}},
+	script.Move:            {(*player).move, true, []nemesis.Ability{toChangeMembers, toMove, toRestart}},
+
+	script.Remove:     {(*player).changeMember, true, []nemesis.Ability{toRejoin}},
+	script.Add:        {(*player).changeMember, true, []nemesis.Ability{toRejoin}},
+	script.AddLearner: {(*player).changeMember, true, []nemesis.Ability{toRejoin, toHaveLearners}},
+	script.Promote:    {(*player).changeMember, true, []nemesis.Ability{toChangeMembers, toHaveLearners}},
+	script.Demote:     {(*player).changeMember, true, []nemesis.Ability{toChangeMembers, toDemote}},
+	script.Replace:    {(*player).changeMember, true, []nemesis.Ability{toRejoin, toReplace}},
+	script.Transfer:   {(*player).transfer, true, []nemesis.Ability{toTransferLeadership}},
 
 	script.Hold:          {(*player).hold, true, []nemesis.Ability{primitive.ToIntercept}},
 	script.HoldTransfer:  {(*player).holdTransfer, true, []nemesis.Ability{primitive.ToIntercept}},
@@ -85,6 +94,7 @@ var handlers = map[script.Form]handler{
 
 	script.RequireWrite:   {(*player).requireWrite, false, []nemesis.Ability{nemesis.ToWait}},
 	script.RequireCatchUp: {(*player).requireCatchUp, false, []nemesis.Ability{nemesis.ToWait, nemesis.ToReportLeader}},
+	script.RequireRemoval: {(*player).requireRemoval, false, []nemesis.Ability{nemesis.ToWait, toChangeMembers}},
 }
 
 func (*player) nothing(context.Context, selected) error { return nil }

@@ -32,6 +32,7 @@ func TestCleanMajority(t *testing.T) {
 		"bridge":              {nodes, nemesis.Between(nodes[:2], nodes[3:]), nil},
 		"one way":             {nodes, nemesis.Towards(nodes[1:], nodes[:1]), nil},
 	} {
-		assert.Equal(t, test.want, cleanMajority(test.running, test.cut, len(nodes)), name)
+		assert.Equal(t, test.want, cleanMajority(test.running, test.cut, func(side []string) bool { return len(side) > 2 }),
+			name)
 	}
 }

@@ -45,10 +45,10 @@ func (p *player) awaitEvent(limit time.Duration, missed string, happened func(ne
 	return fmt.Errorf("%s within %v", missed, limit)
 }
 
-// mayHaveQuorum reports whether a majority of the nodes runs, and can reach some other node.
+// mayHaveQuorum reports whether a majority of the possible voters runs, and can reach some other node.
 func (p *player) mayHaveQuorum() bool {
 	present := slices.DeleteFunc(slices.Clone(p.nodes), p.isAbsent)
-	return 2*len(present) > len(p.nodes) || len(p.nodes) < 3 && len(present) > 0
+	return p.members.planned.MayServe(nemesis.Without(p.nodes, present...)...) || len(p.nodes) < 3 && len(present) > 0
 }
 
 // awaitLeaderAmong returns the first of the candidates that claims to lead.
@@ -77,6 +77,10 @@ func (p *player) awaitOtherLeader(ctx context.Context, s selected) error {
 func (p *player) awaitCatchUp(_ context.Context, s selected) error {
 	if i := slices.IndexFunc(s.nodes, p.isAbsent); i >= 0 {
 		return errors.New(s.nodes[i] + " is down or cut off")
+	}
+	if p.members.requested {
+		p.awaitMembers()
+		s.nodes = nemesis.Without(s.nodes, nemesis.Without(p.nodes, p.members.model.Members()...)...) // they get no entries
 	}
 	if !p.mayHaveQuorum() {
 		return errNoQuorum

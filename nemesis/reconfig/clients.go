@@ -43,6 +43,7 @@ type adminClients struct {
 	features cluster.MembershipFeatures
 	failover time.Duration
 	origin   time.Time // the start of the run
+	shared   *Shared
 	// offline holds the nodes that have an address but no process, and so are not among the cluster's nodes.
 	offline   map[string]cluster.Node
 	config    membership.Config // from the latest settled listing
@@ -53,7 +54,7 @@ type adminClients struct {
 	// leaderLists means that only the leader lists the members, so that the errors of other nodes do not matter.
 	leaderLists bool
 	// scripted means that the nodes may not have recovered from the other steps of a script. The run judges that, so a
-	// majority is enough to list the members, and only the movable nodes are restarted.
+	// majority is enough to list the members unless a voter disagrees, and only the movable nodes are restarted.
 	scripted bool
 
 	mu           sync.Mutex
@@ -66,29 +67,34 @@ type adminClients struct {
 }
 
 func newAdminClients(s *nemesis.Scene) *adminClients {
-	a := &adminClients{nodes: s.Cluster, software: API(s.Cluster), origin: time.Now(),
+	a := &adminClients{nodes: s.Cluster, software: API(s.Cluster), origin: time.Now(), shared: sharedIn(s),
 		failover: cluster.TraitsOf(s.Cluster).Failover, offline: map[string]cluster.Node{},
 		removeSent: map[string]bool{}, history: membership.History{Version: membership.Version}}
 	if clock, ok := s.View.(nemesis.RunClock); ok {
 		a.origin = a.origin.Add(-clock.Elapsed())
 	}
-	admin, _ := a.connect()
-	defer admin.Close()
-	a.features = admin.Features()
-	if _, can := admin.(cluster.Replacer); !can {
-		a.features.Replaces = false
-	}
-	if _, can := admin.(cluster.Demoter); !can {
-		a.features.Demotes = false
-	}
-	if _, can := admin.(cluster.Transferrer); !can {
-		a.features.Transfers = false
-	}
-	_, readdresses := admin.(cluster.Readdresser)
-	if mover, moves := s.Cluster.(cluster.Mover); !readdresses || !moves || !mover.CanMove() {
-		a.features.Moves = false
-	}
+	a.features = Features(s.Cluster)
 	return a
+}
+
+// Features returns what the membership API of a cluster supports besides adding and removing a member. The cluster must
+// have such an API.
+func Features(c cluster.Cluster) (f cluster.MembershipFeatures) {
+	admin := API(c).Administer(nil)
+	defer admin.Close()
+	if r, ok := admin.(cluster.Reconfigurer); ok {
+		f = r.Features()
+	}
+	_, replaces := admin.(cluster.Replacer)
+	_, demotes := admin.(cluster.Demoter)
+	_, transfers := admin.(cluster.Transferrer)
+	_, readdresses := admin.(cluster.Readdresser)
+	mover, moves := c.(cluster.Mover)
+	f.Replaces = f.Replaces && replaces
+	f.Demotes = f.Demotes && demotes
+	f.Transfers = f.Transfers && transfers
+	f.Moves = f.Moves && readdresses && moves && mover.CanMove()
+	return f
 }
 
 func (a *adminClients) now() time.Duration { return time.Since(a.origin) }
@@ -191,8 +197,11 @@ func (a *adminClients) send(ctx context.Context, client int, node string, change
 			a.removeSent[c.member] = true
 		}
 	}
-	if result == membership.Unknown && changes[0].op != membership.Transfer {
+	if result == membership.Unknown {
 		a.notePending(changes)
+	}
+	if result == membership.OK && changes[0].op == membership.Remove {
+		a.shared.removes.Store(true)
 	}
 	if err != nil {
 		err = cluster.NameRequest(fmt.Sprint(changes[0].op, " ", changes[0].member), node, err)
@@ -223,8 +232,6 @@ func call(ctx context.Context, admin cluster.Reconfigurer, nodes []cluster.Node,
 		return admin.Promote(ctx, at, c.member)
 	case membership.Demote:
 		return admin.(cluster.Demoter).Demote(ctx, at, c.member)
-	case membership.Transfer:
-		return admin.(cluster.Transferrer).Transfer(ctx, at, c.member)
 	case membership.Move:
 		return admin.(cluster.Readdresser).Readdress(ctx, at, members[c.op][0])
 	default:
@@ -370,7 +377,7 @@ func (a *adminClients) settle(ctx context.Context) error {
 	begun := a.now()
 	err := nemesis.Eventually(ctx, nemesis.ProofPause, func() error {
 		listing, err := a.currentMembers(ctx)
-		if err != nil && a.scripted && !a.features.LinearizableList {
+		if err != nil && a.scripted && !a.features.LinearizableList && a.differing.current == nil {
 			if confirmed, found := a.listAnyMajority(ctx); found {
 				listing, err = confirmed, nil
 			}

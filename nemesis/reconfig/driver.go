@@ -53,11 +53,10 @@ const (
 	restorePause = 200 * time.Millisecond
 )
 
-// reconfiguration is an active concurrent-reconfig or change-roles fault.
+// reconfiguration is an active concurrent-reconfig fault, or the state of a [Driver].
 type reconfiguration struct {
 	nemesis.Executor
 	*adminClients
-	name     string // of the fault
 	scene    *nemesis.Scene
 	grower   cluster.Grower
 	original []string // the members before the fault
@@ -75,15 +74,13 @@ type reconfiguration struct {
 	reportedFailures int
 	roundError       error // of the first round that failed after the fault was proven
 
-	learnersKeepUp  bool   // a learner has been seen to catch up
-	laggingLearners string // see Outcome
-	unannounced     string // a member whose new address the cluster has not acknowledged yet
-	consensus       bool   // a connected majority must make progress
-	stuck           bool   // the cluster has missed a goal
+	unannounced string // a member whose new address the cluster has not acknowledged yet
+	consensus   bool   // a connected majority must make progress
+	stuck       bool   // the cluster has missed a goal
 }
 
-func newReconfiguration(s *nemesis.Scene, name string) *reconfiguration {
-	return &reconfiguration{Cluster: s.Cluster, adminClients: newAdminClients(s), name: name,
+func newReconfiguration(s *nemesis.Scene) *reconfiguration {
+	return &reconfiguration{Cluster: s.Cluster, adminClients: newAdminClients(s),
 		scene: s, grower: s.Cluster.(cluster.Grower), original: nemesis.IDs(s.Cluster), lead: map[string]time.Duration{}}
 }
 
@@ -105,7 +102,7 @@ func (r *reconfiguration) begin(ctx context.Context) (_ nemesis.Installed, _ nem
 
 func installReconfiguration(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 	begun := time.Now()
-	r := newReconfiguration(s, ConcurrentReconfig)
+	r := newReconfiguration(s)
 	if installed, outcome, ok := r.begin(ctx); !ok {
 		return installed, outcome
 	}
@@ -158,8 +155,8 @@ func (r *reconfiguration) removeLeader(ctx context.Context) {
 	}
 }
 
-// attack plays the first scenarios, as far as the fault that began at the given time leaves room for them,
-// restarts the leader with changed members, and plays one episode of role changes.
+// attack plays the first scenarios, as far as the fault that began at the given time leaves room for them, and restarts
+// the leader with changed members.
 func (r *reconfiguration) attack(ctx context.Context, begun time.Time) error {
 	for _, s := range firstRaces {
 		if r.violation != nil || time.Since(begun)+2*r.failover > Patience/2 {
@@ -172,14 +169,7 @@ func (r *reconfiguration) attack(ctx context.Context, begun time.Time) error {
 	if err := r.changeVoters(ctx); err != nil {
 		return err
 	}
-	if err := r.restartLeader(ctx); err != nil {
-		return err
-	}
-	// A system in which each addition needs a new process gets its episodes only from change-roles.
-	if r.violation != nil || r.stopsWhenRemoved() || !liveness.CanTest(r.scene) || time.Since(begun) > Patience/3 {
-		return nil
-	}
-	return r.playEpisode(ctx)
+	return r.restartLeader(ctx)
 }
 
 var errOtherVoters = errors.New("the nodes are")
@@ -294,11 +284,7 @@ func (r *reconfiguration) Rest() time.Duration {
 	if r.violation != nil || r.stuck {
 		return -1
 	}
-	rest := nemesis.DrawTime(r.scene.Rand, 50*time.Millisecond, 400*time.Millisecond)
-	if r.name == ChangeRoles { // an episode begins with no request pending, and healing may become due before that
-		return max(rest, time.Until(r.pendingUntil))
-	}
-	return rest
+	return nemesis.DrawTime(r.scene.Rand, 50*time.Millisecond, 400*time.Millisecond)
 }
 
 // Violation returns the violation that the fault has found in its own requests so far, or nil.
@@ -312,12 +298,7 @@ func (r *reconfiguration) Violation() error {
 // Act implements Periodic. If a round fails, the next round or Heal repairs the cluster, and Heal reports the
 // failure.
 func (r *reconfiguration) Act(ctx context.Context) {
-	var err error
-	if r.name == ChangeRoles {
-		err = r.playEpisode(ctx)
-	} else {
-		err = r.round(ctx, r.nextScenario())
-	}
+	err := r.round(ctx, r.nextScenario())
 	if r.roundError == nil && ctx.Err() == nil {
 		r.roundError = err
 	}
@@ -386,7 +367,7 @@ func (r *reconfiguration) matchProcess(ctx context.Context, id string) error {
 		return r.start(ctx, id)
 	}
 	// Such a node is told who its peers are, and may refuse to start if the members differ from that.
-	others := nemesis.Without(slices.Concat(r.config.Voters, r.config.Learners), id)
+	others := nemesis.Without(r.config.Members(), id)
 	if !member || r.mayStillChange() || !(membership.Config{Voters: others}).Equal(
 		membership.Config{Voters: nemesis.IDs(r.Cluster)}) {
 		return nil
@@ -423,10 +404,9 @@ func (r *reconfiguration) Heal(ctx context.Context) nemesis.Outcome {
 	err := r.restore(ctx)
 	outcome := r.outcome(nemesis.ResultHealed)
 	if r.roundError != nil && !errors.Is(r.roundError, liveness.ErrMissed) {
-		outcome.Notes = []string{fmt.Sprintf("A race of %s did not complete: %s.", r.name,
+		outcome.Notes = []string{fmt.Sprintf("A race of %s did not complete: %s.", ConcurrentReconfig,
 			nemesis.SummarizeError(r.roundError))}
 	}
-	outcome.LaggingLearners = r.laggingLearners
 	if err == nil {
 		outcome.Processes, err = r.InState(context.WithoutCancel(ctx), r.original, "running")
 	}
@@ -550,7 +530,7 @@ func (r *reconfiguration) sendToVoters(ctx context.Context, c change) error {
 // never started are removed first, because they count against the quorum.
 func (r *reconfiguration) nextChangeToward(voters []string) change {
 	var spares []string
-	for _, id := range nemesis.Without(slices.Concat(r.config.Voters, r.config.Learners), voters...) {
+	for _, id := range nemesis.Without(r.config.Members(), voters...) {
 		if _, offline := r.offline[id]; offline {
 			return change{membership.Remove, id}
 		}

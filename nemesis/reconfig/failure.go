@@ -1,7 +1,6 @@
 package reconfig
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -19,7 +18,6 @@ const (
 	leaderKilled      = "killed"
 	leaderPaused      = "paused"
 	LeaderPartitioned = "partitioned"
-	followerSlowed    = "slowed"
 )
 
 // leaderSide returns the nodes that stay with a partitioned leader, starting with it: usually a minority of the voters
@@ -52,22 +50,6 @@ func (r *reconfiguration) favor(ctx context.Context, p *nemesis.Partition, candi
 	}
 	_, err := p.Become(ctx, links)
 	return err
-}
-
-// slowDisk sets how long each fsync of a node takes.
-func (r *reconfiguration) slowDisk(ctx context.Context, node string, delay time.Duration) error {
-	if err := cmp.Or(nemesis.ToBreak(r.Cluster), nemesis.ToSlowSyncs(r.Cluster)); err != nil {
-		return err
-	}
-	_, err := r.Cluster.(cluster.Breaker).BreakDisk(ctx, node, cluster.DiskFaults{SyncTakes: delay})
-	return err
-}
-
-// restoreDisk undoes slowDisk, even if ctx has ended.
-func (r *reconfiguration) restoreDisk(ctx context.Context, node string) error {
-	ctx, cancel := r.Healing(ctx)
-	defer cancel()
-	return r.slowDisk(ctx, node, 0)
 }
 
 // cut partitions the cluster without probing the links, which would give the leader time to step down.

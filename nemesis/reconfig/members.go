@@ -435,16 +435,6 @@ func (r *activeChange) back(ctx context.Context) error {
 	return r.whole(ctx)
 }
 
-// Features returns what a membership API supports besides adding and removing a member.
-func Features(a cluster.Administered) cluster.MembershipFeatures {
-	admin := a.Administer(nil)
-	defer admin.Close()
-	if r, ok := admin.(cluster.Reconfigurer); ok {
-		return r.Features()
-	}
-	return cluster.MembershipFeatures{}
-}
-
 // Changes lists the faults that make one membership change, and undo it on healing.
 var Changes = []nemesis.Fault{
 	changing(newVoters, false, nemesis.Fault{Name: "grow", Minimum: 1, Uses: []nemesis.Ability{nemesis.RoomForOne},

@@ -20,7 +20,7 @@ type acknowledgment struct {
 // expectListing requires that a listing shows an acknowledged change. It does not if an earlier command may still undo
 // the change, or if the system may acknowledge an addition before the node votes.
 func (r *activeChange) expectListing(request membership.Request) {
-	features := Features(r.api)
+	features := Features(r.Cluster)
 	provisional := request.Op == membership.Add && (!features.LinearizableList || features.Defers || features.JoinsOnStart)
 	if !provisional && time.Now().After(r.pending) {
 		r.acknowledged = &acknowledgment{request, time.Now().Add(PendingTime + cluster.TraitsOf(r.Cluster).Failover)}

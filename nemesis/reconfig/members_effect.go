@@ -27,7 +27,7 @@ func (r *activeChange) proveEffect(ctx context.Context) (test QuorumTest, err er
 	if b, bounded := r.Cluster.(cluster.Bounded); bounded && len(r.before)+len(r.added) >= b.Most() {
 		most = len(r.members)
 	}
-	if joinsOnStart(s) { // such a system may use a new member only once an old one is gone
+	if Features(s.Cluster).JoinsOnStart { // such a system may use a new member only once an old one is gone
 		most = min(most, len(r.before))
 	}
 	var undos []func(context.Context) error

@@ -104,7 +104,7 @@ type trial struct {
 func TryMembership(ctx context.Context, c cluster.Cluster, view nemesis.View, thorough bool,
 	report func(TrialStep)) error {
 	scene := &nemesis.Scene{Cluster: c, View: view, Rand: rand.New(rand.NewPCG(0, 0))}
-	t := &trial{reconfiguration: newReconfiguration(scene, "the trial"), report: report}
+	t := &trial{reconfiguration: newReconfiguration(scene), report: report}
 	t.farewell = cluster.AnyExit
 	if learner, learns := t.software.(RemovalLearner); learns && learner.RemovalUnknown() {
 		t.learner = learner

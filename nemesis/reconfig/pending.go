@@ -2,7 +2,6 @@ package reconfig
 
 import (
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"coup/history/membership"
@@ -11,19 +10,10 @@ import (
 
 // This file tracks the requests with an unknown outcome, which may take effect for [PendingTime].
 
-// Stragglers holds the time until which the requests of a healed fault may still take effect. They cannot change the
-// original members, but could undo a change of the next fault. The zero value has none.
-type Stragglers struct{ until atomic.Pointer[time.Time] }
-
-// A StragglerView is a View whose faults share their [Stragglers]. Without one, a fault waits for its own.
-type StragglerView interface{ Stragglers() *Stragglers }
-
 // StragglerWait returns how long a fault must wait before it changes the members.
 func StragglerWait(s *nemesis.Scene) time.Duration {
-	if v, shares := s.View.(StragglerView); shares {
-		if until := v.Stragglers().until.Load(); until != nil {
-			return max(0, time.Until(*until))
-		}
+	if until := sharedIn(s).stragglersUntil.Load(); until != nil {
+		return max(0, time.Until(*until))
 	}
 	return 0
 }
@@ -59,8 +49,8 @@ func (a *adminClients) extendPending(healed time.Time) {
 
 // leaveStragglers leaves it to the next fault to wait for the requests that cannot alter the original members.
 func (r *reconfiguration) leaveStragglers() {
-	if v, shares := r.scene.View.(StragglerView); shares && r.mayStillChange() {
-		v.Stragglers().until.Store(new(r.pendingUntil))
+	if _, shares := r.scene.View.(SharingView); shares && r.mayStillChange() {
+		r.shared.stragglersUntil.Store(new(r.pendingUntil))
 		r.pendingUntil = r.divertsUntil
 	}
 }

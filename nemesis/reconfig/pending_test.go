@@ -14,16 +14,17 @@ import (
 	"coup/cluster"
 	"coup/nemesis"
 	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
 	"coup/nemesis/reconfig"
 )
 
-// A sharingStore is a roleStore whose faults share their stragglers.
+// A sharingStore is a roleStore whose faults share what they have learned.
 type sharingStore struct {
 	*roleStore
-	stragglers reconfig.Stragglers
+	shared reconfig.Shared
 }
 
-func (s *sharingStore) Stragglers() *reconfig.Stragglers { return &s.stragglers }
+func (s *sharingStore) SharedMembership() *reconfig.Shared { return &s.shared }
 
 // loseResponses makes each change take effect, but end with an unknown outcome. It stores the time of the latest.
 func (s *sharingStore) loseResponses(latest *atomic.Pointer[time.Time]) {
@@ -46,7 +47,7 @@ func (s *sharingStore) install(name string, seed uint64) (nemesis.Installed, nem
 
 func TestOnlyTheNextFaultWaitsForRequestsThatCannotAlterTheRestoredMembers(t *testing.T) {
 	for style, waits := range map[string]bool{"stale": false, "linearizable": true} { // the latter has learners
-		for _, next := range []string{reconfig.ChangeRoles, "shrink"} {
+		for _, next := range []string{player.ChangeRoles, "shrink"} {
 			synctest.Test(t, func(t *testing.T) {
 				s := &sharingStore{roleStore: newRoleStore(t, 3, style, "", 1)}
 				s.listingLag = 0
@@ -65,6 +66,9 @@ func TestOnlyTheNextFaultWaitsForRequestsThatCannotAlterTheRestoredMembers(t *te
 					return nil
 				}
 				active, _ = s.install(next, 2)
+				if next == player.ChangeRoles {
+					finish(t, active)
+				}
 				active.Heal(t.Context())
 				time.Sleep(time.Hour)
 			})
@@ -93,26 +97,6 @@ func TestHealingWaitsForARequestThatCouldAlterTheRestoredMembers(t *testing.T) {
 		}
 		require.Equal(t, nemesis.ResultHealed, active.Heal(t.Context()).Result)
 		require.GreaterOrEqual(t, time.Since(*latest.Load()), reconfig.PendingTime)
-		time.Sleep(time.Hour)
-	})
-}
-
-// Catches an episode that begins by waiting, and so is played although healing has become due meanwhile.
-func TestChangeRolesRestsWhileARequestIsPending(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := &sharingStore{roleStore: newRoleStore(t, 3, "stale", "", 1)}
-		s.listingLag = 0
-		active, _ := s.install(reconfig.ChangeRoles, 1)
-		synctest.Wait()
-		latest := new(atomic.Pointer[time.Time])
-		s.loseResponses(latest)
-		episodes := active.(nemesis.Periodic)
-		for range 5 {
-			episodes.Act(t.Context())
-			time.Sleep(episodes.Rest())
-			require.GreaterOrEqual(t, time.Since(*latest.Load()), reconfig.PendingTime)
-		}
-		active.Heal(t.Context())
 		time.Sleep(time.Hour)
 	})
 }

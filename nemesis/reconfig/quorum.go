@@ -76,15 +76,6 @@ func canIsolate(s *nemesis.Scene) error {
 	return nil
 }
 
-// joinsOnStart reports whether nodes add themselves. Such a system may also decide by itself which members hold its
-// data, so that a majority of the members need not be enough to serve.
-func joinsOnStart(s *nemesis.Scene) bool {
-	admin := API(s.Cluster).Administer(nil)
-	defer admin.Close()
-	r, hasFeatures := admin.(cluster.Reconfigurer)
-	return hasFeatures && r.Features().JoinsOnStart
-}
-
 // exclude keeps other faults away until release is called.
 func exclude(ctx context.Context, s *nemesis.Scene) (release func(), err error) {
 	v, overlaps := s.View.(ExclusiveView)
@@ -149,7 +140,7 @@ func awaitChange(ctx context.Context, s *nemesis.Scene, since time.Time, proof *
 	silence := fmt.Sprintf("the system lists the voters %s, but acknowledged no change while only %s were connected",
 		strings.Join(proof.Voters, " "), strings.Join(proof.Connected, " "))
 	failure := errors.New("the membership change had no effect on the quorum: " + silence)
-	if joinsOnStart(s) {
+	if Features(s.Cluster).JoinsOnStart { // such a system may decide by itself which members hold its data
 		failure = notObservable(silence + "; it may keep its data on other members")
 	}
 	deadline := time.Now().Add(serviceTime + 2*cluster.TraitsOf(s.Cluster).Failover)

@@ -1,5 +1,5 @@
-// Package reconfig changes and restores the members of a cluster: one at a time, in races between admin clients, and in
-// episodes that change roles. It records each request for the membership checker.
+// Package reconfig changes and restores the members of a cluster: one at a time, in races between admin clients, and on
+// behalf of scripts. It records each request for the membership checker.
 package reconfig
 
 import (

@@ -17,7 +17,6 @@ import (
 
 	"coup/cluster"
 	"coup/history"
-	"coup/history/membership"
 	"coup/internal/judge/proof"
 	"coup/nemesis"
 	"coup/nemesis/catalogue"
@@ -55,6 +54,7 @@ type roleStore struct {
 	affected    map[string]bool
 	moved       string         // the node whose new address has not been announced
 	slow        string         // the node whose disk is slow
+	syncTakes   time.Duration  // there
 	divergent   string         // the node that was flooded while it was cut off
 	elections   map[string]int // how many transfers in a row each node has missed
 	cutAt       time.Time      // when the latest partition began
@@ -177,8 +177,14 @@ func (s *roleStore) ExitLine(string) string { return "" }
 
 func (s *roleStore) Breakable() error { return nil }
 
-func (s *roleStore) Failpoints(context.Context, string) (cluster.Failpoints, error) {
-	return cluster.Failpoints{}, nil
+func (s *roleStore) Failpoints(_ context.Context, id string) (f cluster.Failpoints, _ error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if id == s.slow {
+		f.Disk.Faults.SyncTakes = s.syncTakes
+		f.Disk.Counts.SyncsDelayed = 1
+	}
+	return f, nil
 }
 
 func (s *roleStore) BreakClock(context.Context, string, cluster.ClockFaults) (cluster.Failpoints, error) {
@@ -189,17 +195,25 @@ func (s *roleStore) BreakMessages(context.Context, string, cluster.MessageFaults
 	return cluster.Failpoints{}, errors.ErrUnsupported
 }
 
-var _ cluster.Breaker = (*roleStore)(nil)
+var _ cluster.MachineBreaker = (*roleStore)(nil)
+
+// ByMachine implements cluster.MachineBreaker.
+func (s *roleStore) ByMachine(part cluster.Part) error {
+	if part != cluster.Disk {
+		return errors.ErrUnsupported
+	}
+	return nil
+}
 
 // BreakDisk implements cluster.Breaker.
-func (s *roleStore) BreakDisk(_ context.Context, id string, f cluster.DiskFaults) (cluster.Failpoints, error) {
+func (s *roleStore) BreakDisk(ctx context.Context, id string, f cluster.DiskFaults) (cluster.Failpoints, error) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.slow = ""
+	s.slow, s.syncTakes = "", f.SyncTakes
 	if f.SyncTakes > 0 {
 		s.slow = id
 	}
-	return cluster.Failpoints{}, nil
+	s.mu.Unlock()
+	return s.Failpoints(ctx, id)
 }
 
 // Service implements nemesis.ClientWatcher.
@@ -265,7 +279,15 @@ func (s *roleStore) Watch() nemesis.Watch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Since(s.began)
-	return nemesis.Watch{Now: now, Nodes: []nemesis.WatchedNode{{ID: s.leader, Asked: now, Role: nemesis.RoleLeader}}}
+	w := nemesis.Watch{Now: now, Writes: int(now.Milliseconds())}
+	for _, n := range s.Present {
+		watched := nemesis.WatchedNode{ID: n.ID, Asked: now, Responded: true, Role: nemesis.RoleFollower, Served: now}
+		if n.ID == s.leader {
+			watched.Role = nemesis.RoleLeader
+		}
+		w.Nodes = append(w.Nodes, watched)
+	}
+	return w
 }
 
 // StopClients implements nemesis.WorkloadController.
@@ -337,8 +359,7 @@ func (s *roleStore) inject(name string, seed uint64, acts int) (installed, heale
 }
 
 func TestLivenessTestsPassACorrectSystem(t *testing.T) {
-	faults := map[string]int{reconfig.ChangeRoles: 8, catalogue.IsolateMinority: 0, reconfig.ConcurrentReconfig: 1,
-		catalogue.FloodLeader: 0}
+	faults := map[string]int{catalogue.IsolateMinority: 0, reconfig.ConcurrentReconfig: 1, catalogue.FloodLeader: 0}
 	for name, acts := range faults {
 		for _, style := range []string{"joint", "stale", "added first", "stops"} {
 			for seed := range uint64(3) {
@@ -366,19 +387,6 @@ func TestLivenessTestsPassACorrectSystem(t *testing.T) {
 				})
 			}
 		}
-	}
-}
-
-func TestChangeRolesFindsBugsThatHealingCures(t *testing.T) {
-	for defect, goal := range map[string]liveness.Goal{learnerIgnoresVotes: liveness.Write,
-		failedTransferHangs: liveness.Write, learnersLag: liveness.CatchUp, needsEveryVoter: liveness.Change,
-		oldAddressKept: liveness.CatchUp, slowLeaderHangs: liveness.Write, oldTermCannotVote: liveness.Write,
-		campaignerLags: liveness.CatchUp, transferOutlivesLeader: liveness.Write} {
-		synctest.Test(t, func(t *testing.T) {
-			s := newRoleStore(t, 3, "joint", defect, 1)
-			s.inject(reconfig.ChangeRoles, 1, 200)
-			require.Equal(t, []liveness.Goal{goal}, s.missed, defect)
-		})
 	}
 }
 
@@ -414,30 +422,6 @@ func TestFloodLeaderMakesTheMajorityNeedTheFormerLeader(t *testing.T) {
 	}
 }
 
-func TestConcurrentReconfigEndsWithAnEpisodeOfRoleChanges(t *testing.T) {
-	victims := 0
-	for seed := range uint64(20) {
-		synctest.Test(t, func(t *testing.T) {
-			installed, _ := newRoleStore(t, 5, "joint", "", seed).inject(reconfig.ConcurrentReconfig, seed, 0)
-			if slices.ContainsFunc(installed.Membership.Failures, func(f membership.Failure) bool { return f.Follower }) {
-				victims++
-			}
-		})
-	}
-	require.Greater(t, victims, 10)
-}
-
-func TestChangeRolesOftenRestartsItsVictimAfterTheHealing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newRoleStore(t, 3, "joint", "", 1)
-		_, healed := s.inject(reconfig.ChangeRoles, 1, 12)
-		require.Empty(t, s.missed)
-		require.True(t, slices.ContainsFunc(healed.Membership.Failures, func(f membership.Failure) bool {
-			return f.Kind == "killed" && f.Follower && f.Healed > 0
-		}))
-	})
-}
-
 func TestNoRaceCuresAClusterThatHasStoppedWriting(t *testing.T) {
 	for seed := range uint64(5) {
 		synctest.Test(t, func(t *testing.T) {
@@ -447,17 +431,6 @@ func TestNoRaceCuresAClusterThatHasStoppedWriting(t *testing.T) {
 			require.Empty(t, installed.Membership.Failures)
 		})
 	}
-}
-
-// Catches a failure of the leader that cures it before a change is required.
-func TestChangeRolesKeepsALeaderThatARepeatedChangeHasBlocked(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newRoleStore(t, 3, "joint", repeatBlocksChanges, 1)
-		s.server.Membership.Move = nil
-		_, healed := s.inject(reconfig.ChangeRoles, 1, 30)
-		require.True(t, s.affected[s.leader])
-		require.True(t, healed.Result != nemesis.ResultHealed || slices.Contains(s.missed, liveness.Change))
-	})
 }
 
 func TestASuccessorInheritsLargeWrites(t *testing.T) {
@@ -486,18 +459,9 @@ func TestAListingDoesNotWaitForRemovedNodes(t *testing.T) {
 			}
 			return nil, nil, ctx.Err()
 		}
-		_, healed := s.inject(reconfig.ChangeRoles, 1, 3)
+		_, healed := s.inject(reconfig.ConcurrentReconfig, 1, 3)
 		require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 		require.Zero(t, timeouts.Load())
-	})
-}
-
-func TestAPassSaysThatLearnersDidNotHaveToCatchUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newRoleStore(t, 3, "joint", learnersGetNothing, 1)
-		_, healed := s.inject(reconfig.ChangeRoles, 1, 3)
-		require.Empty(t, s.missed)
-		require.Contains(t, healed.LaggingLearners, "has applied")
 	})
 }
 

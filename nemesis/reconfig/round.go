@@ -65,7 +65,7 @@ func (r *reconfiguration) round(ctx context.Context, s membershipRace) error {
 // holdIfStuck requires a write of the undisturbed members, because the next change, failure or healing could cure a
 // cluster that has stopped serving. The only error is errMissed.
 func (r *reconfiguration) holdIfStuck(ctx context.Context) error {
-	complete := len(nemesis.Without(r.members(), nemesis.IDs(r.Cluster)...)) == 0
+	complete := len(nemesis.Without(r.config.Members(), nemesis.IDs(r.Cluster)...)) == 0
 	if r.violation != nil || !complete || r.features.JoinsOnStart || !r.consensus || !liveness.CanTest(r.scene) {
 		return nil
 	}

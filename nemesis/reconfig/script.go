@@ -2,43 +2,61 @@ package reconfig
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"coup/cluster"
 	"coup/history/membership"
 	"coup/nemesis"
+	"coup/nemesis/discard"
+	"coup/nemesis/internal/roles"
+	"coup/nemesis/liveness"
 )
 
 // scriptClient is the admin client of a script. Unlike coup itself, it expects requests to fail.
 const scriptClient = 1
 
-// A Driver sends the membership requests of a script, records them for the checker, and restores the members. Removed
-// nodes must keep running. It is not safe for concurrent use.
-type Driver struct{ r *reconfiguration }
+// A Driver sends the membership requests of a script, records them for the checker, and restores the members. It is not
+// safe for concurrent use.
+type Driver struct {
+	r               *reconfiguration
+	laggingLearners string // see nemesis.Outcome
+}
 
 // NewDriver returns the driver of a cluster whose nodes are its voters.
 func NewDriver(s *nemesis.Scene) *Driver {
-	r := newReconfiguration(s, "the script")
+	r := newReconfiguration(s)
 	r.config = membership.Config{Voters: r.original}
 	r.history.Initial, r.settled, r.scripted = r.config, true, true
-	return &Driver{r}
+	return &Driver{r: r}
 }
 
-// Send asks a node once to remove a member, or to add it again.
-func (d *Driver) Send(ctx context.Context, node string, op membership.Op, member string) membership.Result {
-	d.r.movable = append(nemesis.Without(d.r.movable, member), member)
-	return ResultOf(d.r.send(ctx, scriptClient, node, change{op, member}))
+// Original returns the members that Heal restores.
+func (d *Driver) Original() membership.Config { return d.r.history.Initial }
+
+// Send asks a node once to take a step.
+func (d *Driver) Send(ctx context.Context, node string, s roles.Step) membership.Result {
+	return ResultOf(d.send(ctx, scriptClient, node, s))
+}
+
+func (d *Driver) send(ctx context.Context, client int, node string, s roles.Step) error {
+	d.r.movable = append(nemesis.Without(d.r.movable, s.Nodes()...), s.Nodes()...)
+	if s.Op == roles.Replace {
+		return d.r.send(ctx, client, node, change{membership.Add, s.Node}, change{membership.Remove, s.Old})
+	}
+	return d.r.send(ctx, client, node, change{s.Op, s.Node})
 }
 
 // Undecided reports whether a request may still take effect.
 func (d *Driver) Undecided() bool { return !d.r.pendingUntil.IsZero() }
 
-// Decide notes that a listing has shown the effect of the undecided request.
+// Decide notes that a listing has shown the effect of the only undecided request.
 func (d *Driver) Decide() { d.r.pendingUntil, d.r.divertsUntil = time.Time{}, time.Time{} }
 
-// Voters returns the voters that a node lists for a majority, or nil. It checks a listing that is linearizable.
-func (d *Driver) Voters(ctx context.Context, node string) []string {
+// List returns the members that a node lists for a majority, or nil. It checks a listing that is linearizable.
+func (d *Driver) List(ctx context.Context, node string) *membership.Config {
 	r, list := d.r, d.r.listForMajority
 	if r.features.LinearizableList {
 		list = r.list
@@ -51,14 +69,45 @@ func (d *Driver) Voters(ctx context.Context, node string) []string {
 		r.record(listing)
 		r.violation = r.history.Check()
 	}
-	return listing.Listed.Voters
+	return listing.Listed
 }
 
-// ChecksListings reports whether Voters can reveal a violation.
+// ChecksListings reports whether List can reveal a violation.
 func (d *Driver) ChecksListings() bool { return d.r.features.LinearizableList }
 
 // Violation returns the violation that listings have shown so far, or nil.
 func (d *Driver) Violation() error { return d.r.Violation() }
+
+// RequireRemoval requires some connected voters to take a step that removes a member. Until a removal has worked once,
+// the client may be to blame for one that fails, and so the cluster is not accused.
+func (d *Driver) RequireRemoval(ctx context.Context, test liveness.Test, voters []string, s roles.Step) error {
+	scene, attempts := d.r.scene, 0
+	attempt := func() error {
+		if attempts > 0 {
+			nemesis.Pause(ctx, restorePause)
+		}
+		at := voters[attempts%len(voters)]
+		leaders := scene.View.Leaders(ctx)
+		leaders = nemesis.Without(leaders, nemesis.Without(leaders, test.Connected...)...)
+		if len(leaders) > 0 && attempts%4 < 3 {
+			at = leaders[len(leaders)-1]
+		}
+		attempts++
+		err := d.send(ctx, 0, at, s)
+		if err == nil {
+			return nil
+		}
+		// An earlier attempt may have taken effect, and some systems refuse to remove a stranger.
+		if listing, unlisted := d.r.list(ctx, at); unlisted == nil && s.ShownBy(*listing.Listed) {
+			return nil
+		}
+		return fmt.Errorf("the last request was to remove %s (%s)", s.Node, nemesis.SummarizeError(err))
+	}
+	if !d.r.shared.removes.Load() {
+		return liveness.Expect(ctx, scene, attempt)
+	}
+	return test.Require(ctx, liveness.Change, attempt)
+}
 
 // Heal implements Installed. All else must be healed first.
 func (d *Driver) Heal(ctx context.Context) nemesis.Outcome {
@@ -68,17 +117,39 @@ func (d *Driver) Heal(ctx context.Context) nemesis.Outcome {
 			*until = time.Now().Add(PendingTime)
 		}
 	}
-	err := r.restore(ctx)
-	if err == nil {
-		_, err = r.InState(context.WithoutCancel(ctx), r.movable, "running")
+	err := errors.New("the cluster is about to be removed")
+	if first := !r.restoring; !discard.Raised(ctx) {
+		err = r.restore(ctx)
+		if err != nil && first {
+			d.requireReturningLearners(ctx)
+		}
 	}
-	return nemesis.Outcome{Result: nemesis.ResultHealed, Members: &cluster.Members{Voters: r.config.Voters}}.Unless(err)
+	if err == nil {
+		spares := nemesis.Without(r.movable, r.original...)
+		_, err = r.InState(context.WithoutCancel(ctx), nemesis.Without(r.movable, spares...), "running")
+	}
+	return nemesis.Outcome{Result: nemesis.ResultHealed, LaggingLearners: d.laggingLearners,
+		Members: &cluster.Members{Voters: r.config.Voters, Learners: r.config.Learners}}.Unless(err)
 }
 
-// History returns the requests so far. It has no disagreements, since their checker cannot see the script's partitions.
+// requireReturningLearners requires that the original members catch up which Heal has failed to promote. A system may
+// rightly refuse to promote a learner that lags, and then the lag is the failure.
+func (d *Driver) requireReturningLearners(ctx context.Context) {
+	r := d.r
+	returning := nemesis.Without(r.config.Learners, nemesis.Without(r.config.Learners, r.original...)...)
+	if len(returning) == 0 || !d.LearnersKeepUp() || r.mayStillChange() {
+		return
+	}
+	test := liveness.Test{Scene: r.scene, Connected: r.config.Members(), Situation: "every node had returned"}
+	// The run records a miss.
+	_ = test.Require(ctx, liveness.CatchUp, liveness.CaughtUp(ctx, r.scene, r.config.Voters, returning))
+}
+
+// History returns the requests so far.
 func (d *Driver) History() *membership.History {
 	h := d.r.history
 	h.Requests = slices.Clone(h.Requests)
+	h.Disagreements = slices.Clone(d.r.differing.lasting)
 	return &h
 }
 
@@ -88,20 +159,23 @@ func (a *adminClients) listForMajority(ctx context.Context, node string) (member
 	defer cancel()
 	admin, _ := a.connect()
 	defer admin.Close()
-	request := membership.Request{Op: membership.List, Node: node, Invoke: a.now(), Result: membership.OK,
-		Consistency: membership.Stale}
+	invoked := a.now()
 	voters, err := admin.Members(ctx, node, true)
-	if err == nil && (len(voters) == 0 || len(nemesis.Without(voters, nemesis.IDs(a.nodes)...)) > 0) {
+	if err != nil {
+		return membership.Request{}, err
+	}
+	listing, err := a.list(ctx, node) // only this one has the learners
+	if err == nil && !SameNodes(listing.Listed.Voters, voters) {
 		err = errOtherVoters
 	}
-	request.Return, request.Listed = a.now(), &membership.Config{Voters: slices.Sorted(slices.Values(voters))}
-	return request, err
+	listing.Invoke = invoked
+	return listing, err
 }
 
 // listAnyMajority returns the listing of a voter that a majority confirms, and whether there is one.
 func (a *adminClients) listAnyMajority(ctx context.Context) (membership.Request, bool) {
 	for _, node := range nemesis.IDs(a.nodes) {
-		if listing, err := a.listForMajority(ctx, node); err == nil && listing.Listed.Contains(node) {
+		if listing, err := a.listForMajority(ctx, node); err == nil && slices.Contains(listing.Listed.Voters, node) {
 			return listing, true
 		}
 	}

@@ -15,15 +15,20 @@ import (
 	"coup/nemesis/liveness"
 )
 
+// finish lets an active script take all of its steps.
+func finish(t *testing.T, active nemesis.Installed) {
+	for periodic := active.(nemesis.Periodic); periodic.Rest() >= 0; periodic.Act(t.Context()) {
+		time.Sleep(periodic.Rest())
+	}
+}
+
 // play plays a script to its end, and heals what it has left.
 func (s *roleStore) play(text string) nemesis.Outcome {
 	faults, err := catalogue.Parse("script=" + text)
 	require.NoError(s.t, err)
 	active, installed := faults[0].Install(s.t.Context(), s, s, rand.New(rand.NewPCG(1, 1)))
 	require.Equal(s.t, nemesis.ResultInstalled, installed.Result, installed.Reason)
-	for periodic := active.(nemesis.Periodic); periodic.Rest() >= 0; periodic.Act(s.t.Context()) {
-		time.Sleep(periodic.Rest())
-	}
+	finish(s.t, active)
 	healed := active.Heal(s.t.Context())
 	require.Equal(s.t, nemesis.ResultHealed, healed.Result, healed.Reason)
 	return healed

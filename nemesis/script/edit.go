@@ -74,6 +74,8 @@ func (s Step) choice() Step {
 	choice := Step{After: s.After, Form: Choose, Nodes: s.Nodes, Except: s.Except, Name: s.Name}
 	if s.Form.elects() {
 		choice.Nodes = Selector{Leader}
+	} else if s.Form.makesNode() {
+		choice.Nodes = Selector{Follower}
 	}
 	return choice
 }

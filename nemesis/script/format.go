@@ -48,7 +48,7 @@ func (s Step) field(word string) string {
 	switch word {
 	case "NODE", "NODES":
 		return s.Nodes.String()
-	case "OTHERS":
+	case "OTHER", "OTHERS":
 		return s.Others.String()
 	case "TIME":
 		return s.Time.String()

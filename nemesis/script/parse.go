@@ -18,6 +18,7 @@ const (
 	maxSteps  = 200
 	maxLength = 10 * time.Minute // see Script.Length
 	maxCount  = 100_000
+	maxSpares = 4
 )
 
 // Load returns the script that the value of the fault script denotes: its steps, or else the path of its file.
@@ -83,6 +84,7 @@ func statements(line string) [][]string {
 type parser struct {
 	script Script
 	single map[string]bool // by name so far, whether it stands for one node
+	spares int
 }
 
 // add parses the words of one step, if there are any.
@@ -100,14 +102,22 @@ func (p *parser) add(words []string) error {
 	if step.Name != "" {
 		p.single[step.Name] = p.isSingle(step.choice().Nodes)
 	}
+	if step.Form.makesNode() {
+		p.spares++
+	}
+	fault := slices.IndexFunc(p.script.Steps, func(earlier Step) bool { return !earlier.Form.precedesFaults() })
 	p.script.Steps = append(p.script.Steps, step)
 	switch {
+	case fault >= 0 && slices.Contains(Preparations, step.Form):
+		return fmt.Errorf("%q needs a cluster without faults: put it before %q", step, p.script.Steps[fault])
+	case p.spares > maxSpares:
+		return fmt.Errorf("a script has at most %d spare nodes", maxSpares)
 	case len(p.script.Steps) > maxSteps:
 		return fmt.Errorf("a script has at most %d steps", maxSteps)
 	case p.script.Length() > maxLength:
 		return fmt.Errorf("a script waits for at most %v in all", maxLength)
-	case p.script.Has(Hold, LoseResponses) && p.script.Has(Remove):
-		return errors.New("a script cannot both hold messages and remove a member, since the request could outlast it")
+	case p.script.Has(Hold, LoseResponses) && p.script.Has(Changes...):
+		return errors.New("a script cannot both hold messages and change a member, since the request could outlast it")
 	}
 	return nil
 }
@@ -194,11 +204,12 @@ func (f Form) matches(words []string) bool {
 // fill sets the field that a word of the form stands for, if it stands for one.
 func (p *parser) fill(s *Step, field, word string) (err error) {
 	switch field {
-	case "NODE", "NODES":
+	case "NODE":
+		s.Nodes, err = p.singleSelector(s.Form, word)
+	case "NODES":
 		s.Nodes, err = p.selector(word)
-		if err == nil && field == "NODE" && !p.isSingle(s.Nodes) {
-			return fmt.Errorf("%s needs one node, but %q may be several", s.Form.verb(), word)
-		}
+	case "OTHER":
+		s.Others, err = p.singleSelector(s.Form, word)
 	case "OTHERS":
 		s.Others, err = p.selector(word)
 	case "TIME":
@@ -273,6 +284,14 @@ func (p *parser) selector(word string) (Selector, error) {
 	return terms, nil
 }
 
+func (p *parser) singleSelector(f Form, word string) (Selector, error) {
+	s, err := p.selector(word)
+	if err == nil && !p.isSingle(s) {
+		return nil, fmt.Errorf("%s needs one node, but %q may be several", f.Verb(), word)
+	}
+	return s, err
+}
+
 func (p *parser) isSingle(s Selector) bool {
 	if len(s) != 1 {
 		return false
@@ -287,8 +306,8 @@ func (p *parser) checkName(s Step) error {
 		return errors.New(`choose needs a name, as in "choose follower as victim"`)
 	case s.Name == "":
 		return nil
-	case !s.Form.selects():
-		return fmt.Errorf(`%s selects no nodes, so it takes no "as"`, s.Form.verb())
+	case !s.Form.selects() && !s.Form.makesNode():
+		return fmt.Errorf(`%s selects no nodes, so it takes no "as"`, s.Form.Verb())
 	case taken:
 		return fmt.Errorf("the name %s is already taken", s.Name)
 	case !namePattern.MatchString(s.Name) || nodePattern.MatchString(s.Name) || isKeyword(s.Name):
@@ -299,13 +318,13 @@ func (p *parser) checkName(s Step) error {
 
 func isKeyword(word string) bool {
 	return slices.Contains(roles, word) || slices.Contains(clauses, word) || word == "after" ||
-		slices.ContainsFunc(Forms, func(f Form) bool { return slices.Contains(f.words(), word) })
+		slices.ContainsFunc(Forms, func(f Form) bool { return !f.makesNode() && slices.Contains(f.words(), word) })
 }
 
 func verbs() (all []string) {
 	for _, f := range Forms {
-		if !slices.Contains(all, f.verb()) {
-			all = append(all, f.verb())
+		if !slices.Contains(all, f.Verb()) {
+			all = append(all, f.Verb())
 		}
 	}
 	return all
@@ -315,7 +334,7 @@ func verbs() (all []string) {
 func unknownStep(words []string) error {
 	var forms []string
 	for _, f := range Forms {
-		if f.verb() == words[0] {
+		if f.Verb() == words[0] {
 			forms = append(forms, strconv.Quote(string(f)))
 		}
 	}

@@ -48,7 +48,7 @@ type Step struct {
 }
 
 // A Form is a kind of step, written as the pattern of its line. Words in capitals stand for the fields of a [Step].
-// NODE is a selector of one node.
+// NODE and OTHER are selectors of one node.
 type Form string
 
 // The forms of steps.
@@ -86,9 +86,18 @@ const (
 	SlowSyncs  Form = "delay fsyncs of NODES by DELAY"
 	Repair     Form = "repair NODES"
 
-	Remove   Form = "remove NODE"
-	Add      Form = "add NODE"
-	Transfer Form = "transfer to NODE"
+	StartSpare      Form = "start spare node"
+	AddSpareVoter   Form = "add spare voter"
+	AddSpareLearner Form = "add spare learner"
+	Move            Form = "move NODE"
+
+	Remove     Form = "remove NODE"
+	Add        Form = "add NODE"
+	AddLearner Form = "add NODE without vote"
+	Promote    Form = "promote NODE"
+	Demote     Form = "demote NODE"
+	Replace    Form = "replace NODE with OTHER"
+	Transfer   Form = "transfer to NODE"
 
 	Hold          Form = "hold NODE"
 	HoldTransfer  Form = "hold transfer to NODE"
@@ -119,23 +128,32 @@ const (
 
 	RequireWrite   Form = "require write"
 	RequireCatchUp Form = "require catch-up"
+	RequireRemoval Form = "require removal"
 )
 
 // Forms lists all forms. A line has the first one that matches it.
 var Forms = []Form{Choose, Isolate, Partition, Cut, Drop, DropTo, Separate, Elect, HealAll, Heal, StopClients,
 	StartClients, SetLoad, Flood, Fill, WriteLarge, Crash, Terminate, Start, Pause, Resume, CrashAt, CrashAgain,
-	CrashSynced, StallAt, ShiftClock, ScaleClock, SlowSyncs, Repair, Remove, Add, Transfer, Hold, HoldTransfer,
-	LoseResponses, Release, Maintain, MaintainEvery, Queue, StopMaintenance, Call, BeginCall, WaitInCall, WaitForWork,
-	WaitForQuiet, Wait, WaitBetween, At, AwaitLeader, AwaitLeads, AwaitCatchUp, AwaitTimeout, AwaitResponse,
-	AwaitSnapshots, AwaitWrites, AwaitHit, RequireWrite, RequireCatchUp}
+	CrashSynced, StallAt, ShiftClock, ScaleClock, SlowSyncs, Repair, StartSpare, AddSpareVoter, AddSpareLearner, Move,
+	Remove, Add, AddLearner, Promote, Demote, Replace, Transfer, Hold, HoldTransfer, LoseResponses, Release, Maintain,
+	MaintainEvery, Queue, StopMaintenance, Call, BeginCall, WaitInCall, WaitForWork, WaitForQuiet, Wait, WaitBetween, At,
+	AwaitLeader, AwaitLeads, AwaitCatchUp, AwaitTimeout, AwaitResponse, AwaitSnapshots, AwaitWrites, AwaitHit,
+	RequireWrite, RequireCatchUp, RequireRemoval}
 
 // The forms that cut links, those that kill nodes, and those that Start, Repair and StopMaintenance undo.
 var (
 	Partitions  = []Form{Isolate, Partition, Cut, Drop, DropTo, Separate, Elect}
 	Crashes     = []Form{Crash, CrashAt, CrashSynced}
-	Exits       = append([]Form{Terminate}, Crashes...)
+	Exits       = append([]Form{Terminate, Move}, Crashes...)
 	Breakages   = []Form{ShiftClock, ScaleClock, SlowSyncs}
 	Repetitions = []Form{Maintain, MaintainEvery, Queue}
+)
+
+// The forms that make a new node, those that need a cluster without faults, and those that change the members of any.
+var (
+	Spares       = []Form{StartSpare, AddSpareVoter, AddSpareLearner}
+	Preparations = append([]Form{Move}, Spares...)
+	Changes      = []Form{Remove, Add, AddLearner, Promote, Demote, Replace, RequireRemoval}
 )
 
 // Loads lists the values of [Step.Load].
@@ -149,9 +167,17 @@ const (
 
 func (f Form) words() []string { return strings.Fields(string(f)) }
 
-func (f Form) verb() string { return f.words()[0] }
+// Verb returns the first word of the form.
+func (f Form) Verb() string { return f.words()[0] }
 
 func (f Form) selects() bool { return strings.Contains(string(f), "NODE") }
+
+func (f Form) makesNode() bool { return slices.Contains(Spares, f) }
+
+// precedesFaults reports whether a step of the form leaves the cluster without a fault.
+func (f Form) precedesFaults() bool {
+	return slices.Contains(Preparations, f) || f == Choose || f == SetLoad || f == Wait || f == AwaitWrites
+}
 
 func (f Form) awaitsEvent() bool {
 	return strings.HasPrefix(string(f), "wait until ") || f == CrashSynced

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -33,7 +34,7 @@ func TestParse(t *testing.T) {
 
 // A stored run has its script only as an item of --faults, which ends at a comma and takes a weight after a colon.
 func TestEveryFormSurvivesPrinting(t *testing.T) {
-	example := strings.NewReplacer("NODES", "n1+follower", "NODE", "n2", "OTHERS", "others", "TIME", "1m30.5s",
+	example := strings.NewReplacer("NODES", "n1+follower", "NODE", "n2", "OTHERS", "others", "OTHER", "n2", "TIME", "1m30.5s",
 		"LATEST", "2m0s", "OFFSET", "-3s", "DELAY", "50ms", "RATE", "0.5",
 		"COUNT", "7", "LOAD", "burst", "OPERATION", "compact", "POINT", `"log Saved #\x2c \"a\x3ab\"; done"`)
 	for _, form := range Forms {
@@ -47,10 +48,14 @@ func TestEveryFormSurvivesPrinting(t *testing.T) {
 		if form.awaitsEvent() {
 			line += " within 2s"
 		}
-		if form.selects() {
+		if form.selects() || form.makesNode() {
 			line += " as victim"
 		}
-		line = "crash n3 at rare; " + line
+		if slices.Contains(Preparations, form) {
+			line = "wait 1s; " + line
+		} else {
+			line = "crash n3 at rare; " + line
+		}
 		s := mustParse(t, line)
 		assert.Equal(t, form, s.Steps[1].Form)
 		assert.Equal(t, line, s.String())
@@ -85,7 +90,10 @@ func TestAMistakeNamesItsLine(t *testing.T) {
 		"crash n1 as n2":                         `"n2" cannot be a name`,
 		"wait 1s as a":                           `takes no "as"`,
 		"crash n1 within 1s":                     `only "wait until" takes "within"`,
-		"hold leader\nremove follower":           "line 2: a script cannot both hold messages and remove a member",
+		"hold leader\nremove follower":           "line 2: a script cannot both hold messages and change a member",
+		"crash n1\nadd spare voter":              `line 2: "add spare voter" needs a cluster without faults: put it before "crash n1"`,
+		"replace n1 with all":                    "replace needs one node",
+		strings.Repeat("start spare node\n", 5):  "line 5: a script has at most 4 spare nodes",
 		"wait 6m\nwait until 1 writes within 5m": "line 2: a script waits for at most 10m0s",
 		strings.Repeat("heal\n", 1_000_000):      "line 201: a script has at most 200 steps",
 	} {
@@ -163,6 +171,8 @@ func (c fiveNodes) Leader() (string, error) {
 }
 
 func (c fiveNodes) LatestLeader() string { return c.leader }
+
+func (c fiveNodes) Dispensable(down []string) ([]string, int) { return c.Nodes(), 2 - len(down) }
 
 func TestResolve(t *testing.T) {
 	for seed := range uint64(20) {

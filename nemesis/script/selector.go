@@ -17,7 +17,7 @@ const (
 	Follower  = "follower"  // one other node, if possible one without a name
 	Followers = "followers" // all nodes but the leader
 	Any       = "any"       // one node at random
-	Minority  = "minority"  // followers, until the selection is the largest minority
+	Minority  = "minority"  // followers that vote, until the selection is the largest minority
 	Half      = "half"      // followers, until the selection is half of the nodes, rounded down
 	Majority  = "majority"  // followers, until the selection is the smallest majority
 	Others    = "others"    // all remaining nodes
@@ -55,6 +55,9 @@ type Cluster interface {
 	Leader() (string, error)
 	// LatestLeader returns the node that was last known to lead. It does not wait for an election.
 	LatestLeader() string
+	// Dispensable returns the nodes that have been voters throughout the script, and how many more of them may fail
+	// while some nodes are down.
+	Dispensable(down []string) (voters []string, count int)
 	Shuffle(n int, swap func(i, j int))
 }
 
@@ -82,7 +85,7 @@ func (r *Resolver) Resolve(s Selector, taken []string) ([]string, error) {
 	var selected []string
 	for _, term := range s {
 		free := except(r.cluster.Nodes(), slices.Concat(taken, selected))
-		nodes, err := r.term(term, free, len(selected))
+		nodes, err := r.term(term, free, selected)
 		if err != nil {
 			return nil, err
 		}
@@ -95,9 +98,9 @@ func (r *Resolver) Resolve(s Selector, taken []string) ([]string, error) {
 	return selected, nil
 }
 
-// term returns the nodes that a term adds to a selection of the given size.
-func (r *Resolver) term(term string, free []string, size int) ([]string, error) {
-	total := len(r.cluster.Nodes())
+// term returns the nodes that a term adds to a selection.
+func (r *Resolver) term(term string, free, selected []string) ([]string, error) {
+	total, size := len(r.cluster.Nodes()), len(selected)
 	switch term {
 	case Leader:
 		leader, err := r.cluster.Leader()
@@ -107,7 +110,8 @@ func (r *Resolver) term(term string, free []string, size int) ([]string, error) 
 	case Followers:
 		return except(free, []string{r.cluster.LatestLeader()}), nil
 	case Minority:
-		return r.followers(free, (total-1)/2-size)
+		voters, count := r.cluster.Dispensable(selected)
+		return r.followers(except(free, except(free, voters)), count)
 	case Half:
 		return r.followers(free, total/2-size)
 	case Majority:

@@ -80,7 +80,7 @@ func InScript(a nemesis.ScriptAction) Injection {
 	if a.Operation != "" {
 		in.Install.Fault = nemesis.UnderLoad.Of(a.Operation)
 	}
-	if a.Name == nemesis.RemoveMember || a.Name == nemesis.TransferLeadership {
+	if a.ChangesMembers() || a.Name == nemesis.TransferLeadership || a.Name == nemesis.StartSpare {
 		in.Class = nemesis.ClassMembership
 	}
 	in.Class = cmp.Or(in.Class, catalogue.Recorded(in.Install).Class)

@@ -45,8 +45,10 @@ func (v *verifier) acted(a nemesis.ScriptAction, start time.Duration) {
 		done.needs(nemesis.OfConnections)
 		done.intercepted(nil)
 		undone.released(a.Install)
-	case a.Name == nemesis.RemoveMember:
-		done.membersChanged(nemesis.ClassMembership)
+	case a.Name == nemesis.StartSpare:
+		done.needs(nemesis.OfDeath)
+	case a.ChangesMembers():
+		done.rolesChanged(a.Name)
 		undone.restored(nemesis.ClassMembership)
 	case a.Name == nemesis.TransferLeadership:
 		if len(a.Heal.Leaders) == 0 || !slices.Equal(a.Heal.Leaders, a.Install.Targets) {
@@ -65,5 +67,28 @@ func (v *verifier) acted(a nemesis.ScriptAction, start time.Duration) {
 	}
 	for _, d := range append(done.discrepancies, undone.discrepancies...) {
 		v.addDiscrepancy(d.Missing, "in its action at %s, %s", at(a.Install.Start), d.Text)
+	}
+}
+
+// rolesChanged checks that the listed members are as a script's request, which has a name, leaves them.
+func (v *verifier) rolesChanged(name string) {
+	if v.Members == nil || len(v.Targets) == 0 {
+		v.needs(nemesis.OfMembers)
+		return
+	}
+	votes := func(node string) bool { return slices.Contains(v.Members.Voters, node) }
+	first, last := v.Targets[0], v.Targets[len(v.Targets)-1]
+	learns := slices.Contains(v.Members.Learners, first)
+	shown := votes(last)
+	switch name {
+	case nemesis.RemoveMember:
+		shown = !votes(first) && !learns
+	case nemesis.AddLearner, nemesis.DemoteMember:
+		shown = learns
+	case nemesis.ReplaceMember:
+		shown = votes(last) && !votes(first)
+	}
+	if !shown {
+		v.contradict("%s is recorded as changed, but the voters are %v", first, v.Members.Voters)
 	}
 }

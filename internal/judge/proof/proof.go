@@ -265,7 +265,9 @@ func (v *verifier) heal() {
 	v.released(installed)
 	v.alive(installed)
 	v.failpointsCleared(class, installed)
-	v.restored(class)
+	if !player.RecordsActions(v.fault()) { // each change of a script is checked by itself
+		v.restored(class)
+	}
 	v.podsRestored(installed)
 }
 

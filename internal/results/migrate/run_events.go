@@ -10,7 +10,7 @@ import (
 	"coup/checker/record"
 	"coup/nemesis"
 	"coup/nemesis/catalogue"
-	"coup/nemesis/reconfig"
+	"coup/nemesis/player"
 	"coup/nemesis/strategy"
 )
 
@@ -70,7 +70,7 @@ func readSentences(o *nemesis.Outcome) {
 var openingLoads = map[string]strategy.Load{
 	"kill-isolated-leader": strategy.Focus, "deposed-candidate": strategy.Focus, "kill-all-stalled": strategy.Focus,
 	"kill-all-syncing": strategy.Burst, "kill-node": strategy.Burst, "crash-point": strategy.Burst,
-	"stall-point": strategy.Burst, reconfig.ChangeRoles: strategy.Burst,
+	"stall-point": strategy.Burst, player.ChangeRoles: strategy.Burst,
 	"torn-write": strategy.Lull, "fail-fsync": strategy.Lull,
 }
 

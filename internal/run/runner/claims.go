@@ -17,8 +17,8 @@ import (
 // Failed claims are queued: until a waiting fault succeeds or gives up, no later fault gets any of the resources it
 // asked for. Otherwise a fault that needs all nodes could starve while other faults take one node each.
 type claims struct {
-	members    []string             // the initial nodes
-	stragglers *reconfig.Stragglers // shared by the runs on one cluster
+	members    []string         // the initial nodes
+	membership *reconfig.Shared // shared by the runs on one cluster
 
 	mu      sync.Mutex
 	held    map[string][]nemesis.Resource // by lane
@@ -34,7 +34,7 @@ type pendingClaim struct {
 
 func newClaims(members []string) *claims {
 	return &claims{members: slices.Clone(members), held: map[string][]nemesis.Resource{},
-		healthy: progress.Serving(members, nil), stragglers: new(reconfig.Stragglers)}
+		healthy: progress.Serving(members, nil), membership: new(reconfig.Shared)}
 }
 
 // acquire claims additional resources for a lane. On a conflict it queues the claim and returns an error that names the

@@ -299,7 +299,7 @@ func (l *loop) fault(e nemesis.Event, class, excuse string) {
 		return
 	}
 	if e.Result == nemesis.ResultNotHealed &&
-		(class == nemesis.ClassMembership || e.Combination != nil && e.Combination.Unrestored) {
+		(e.Combination == nil && class == nemesis.ClassMembership || e.Combination != nil && e.Combination.Unrestored) {
 		l.unhealed = true // only the system can undo it, so the checkers decide who is to blame
 	} else if e.Result == nemesis.ResultNotHealed && !l.exits.dead {
 		l.broke(excuse, "%s could not be healed: %s.", e.Fault, e.Reason)

@@ -146,7 +146,7 @@ func (r *running) newRealtimeLoop(ctx, killCtx context.Context, nodes systems.Co
 		l.recallPrimary(r.previous)
 		l.probe.Inherit(r.previous.probe.Probe)
 		schedule.Continue(l.injector.schedule, r.previous.injector.planned)
-		l.injector.claims.stragglers = r.previous.injector.claims.stragglers
+		l.injector.claims.membership = r.previous.injector.claims.membership
 		r.previous = nil // the runs must not keep each other alive
 	}
 	sampling, stopSampling := context.WithCancel(killCtx)

@@ -79,7 +79,7 @@ func (l *loop) poll(now time.Duration) {
 // playsRandomScript reports whether all that is going on is a random script with steps left.
 func (s *injector) playsRandomScript() bool {
 	return !slices.ContainsFunc(s.lanes, func(l *lane) bool {
-		return l.Active == nil || !l.Active.Incomplete || !player.Combines(s.faults[l.fault])
+		return l.Active == nil || !l.Active.Incomplete || !player.IsRandom(s.faults[l.fault])
 	})
 }
 

@@ -81,10 +81,10 @@ func (c *laneView) Claim(things ...nemesis.Resource) error {
 // Serving implements nemesis.Claims.
 func (c *laneView) Serving() []string { return c.claims.serving() }
 
-var _ reconfig.StragglerView = (*laneView)(nil)
+var _ reconfig.SharingView = (*laneView)(nil)
 
-// Stragglers implements reconfig.StragglerView.
-func (c *laneView) Stragglers() *reconfig.Stragglers { return c.claims.stragglers }
+// SharedMembership implements reconfig.SharingView.
+func (c *laneView) SharedMembership() *reconfig.Shared { return c.claims.membership }
 
 // Leaders implements nemesis.View.
 func (c *laneView) Leaders(ctx context.Context) []string {

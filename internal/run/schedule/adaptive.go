@@ -75,7 +75,7 @@ func newAdaptive(spec Spec, run Run) *adaptive {
 		a.rotation.drop(f.Name)
 	}
 	for fault, base := range extensions {
-		if _, has := a.faults[base]; !has {
+		if _, has := a.faults[base]; !has && len(a.faults) > 1 {
 			a.rotation.drop(fault)
 		}
 	}
@@ -309,7 +309,7 @@ func (a *adaptive) Injected(l *Lane, e nemesis.Event, waited time.Duration) {
 func (a *adaptive) HealAt(l *Lane, now time.Duration) time.Duration {
 	confirmed := l.Active.Install.End
 	if a.combining(l) && now >= a.end()+scriptOvertime && !a.hold.Tested &&
-		player.Combines(a.faults[l.Active.Install.Fault]) {
+		player.IsRandom(a.faults[l.Active.Install.Fault]) {
 		return now // a requirement that has begun is still decided; a user's script goes on to its end
 	}
 	return a.healAt(min(confirmed+a.hold.AtLeast, max(a.end(), confirmed)), now)

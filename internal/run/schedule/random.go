@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"coup/nemesis/player"
-	"coup/nemesis/reconfig"
 )
 
 const (
@@ -43,7 +42,7 @@ func (r *rotation) keepRandomEpisodes(number int) {
 	}
 	r.onlyRandom = true
 	r.ceded = nil
-	roles, _ := r.find(reconfig.ChangeRoles)
+	roles, _ := r.find(player.ChangeRoles)
 	r.turns = slices.DeleteFunc(r.turns, func(t *turn) bool { return t != scripts && t != roles })
 	if roles != nil && number%rolesEvery == 2 {
 		roles.Share = scripts.Share

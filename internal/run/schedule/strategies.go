@@ -7,6 +7,7 @@ import (
 
 	"coup/nemesis"
 	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
 	"coup/nemesis/reconfig"
 	"coup/nemesis/strategy"
 )
@@ -25,7 +26,7 @@ const fallback = "other"
 
 // extensions maps a fault to the one whose demands it extends. A run that excludes the latter plays neither.
 var extensions = map[string]string{
-	catalogue.IsolateMinority: "split", catalogue.FloodLeader: "split", reconfig.ChangeRoles: reconfig.ConcurrentReconfig,
+	catalogue.IsolateMinority: "split", catalogue.FloodLeader: "split", player.ChangeRoles: reconfig.ConcurrentReconfig,
 }
 
 // auditTime is how long clients get to read from a node that has caught up.
@@ -128,8 +129,8 @@ var builtIn = []strategy.Strategy{
 		First: []move{{Fault: "concurrent-reconfig", Load: strategy.Lull}},
 		Episode: func(d dice, first move) []move {
 			// Injection plays several rounds. Further ones have random scenarios, for which a short run has no time.
-			if d.Opening { // the fault restarts a node itself
-				return []move{first}
+			if d.Opening { // the fault restarts a node itself, and even a short run should change roles
+				return []move{first, {Fault: player.ChangeRoles, After: strategy.WhenServing}}
 			}
 			if d.Elapsed > time.Minute {
 				first.Hold.AtLeast = 6 * d.Failover
@@ -137,16 +138,7 @@ var builtIn = []strategy.Strategy{
 			return restartTwice(d, first)
 		},
 	},
-	{
-		// A short run gets its episode of role changes from concurrent-reconfig, which has already started a spare node.
-		Name: "roles", Share: 240, Length: 15 * time.Second, Opening: -1, MinNodes: 3,
-		First: []move{{Fault: reconfig.ChangeRoles, Load: strategy.Lull, Weight: 2}, {Fault: reconfig.ChangeRoles},
-			{Fault: reconfig.ChangeRoles, Load: strategy.Burst}},
-		Episode: func(d dice, first move) []move {
-			first.Hold.AtLeast = min(d.Elapsed/4, 20*time.Second)
-			return []move{first}
-		},
-	},
+	{Name: "roles", Share: 400, Length: 7 * time.Second, Opening: -1, MinNodes: 3, First: []move{{Fault: player.ChangeRoles}}},
 	{Name: "bare majority", Share: 14, Length: 3 * time.Second, First: []move{{Fault: catalogue.IsolateMinority}}},
 	{
 		// A system whose leader's disk hangs may wait for that disk, so this hold does not wait for clients.

@@ -122,7 +122,7 @@ func TestScriptsLeaveMostOfTheTimeToTheOpening(t *testing.T) {
 func TestALightClusterSharesTheOpeningAndThenPlaysOnlyRandomEpisodes(t *testing.T) {
 	faults, err := catalogue.Parse(catalogue.Default)
 	require.NoError(t, err)
-	for light, first := range map[int]string{1: player.CombinationFault, 2: reconfig.ChangeRoles} {
+	for light, first := range map[int]string{1: player.CombinationFault, 2: player.ChangeRoles} {
 		claim := func(move string) bool {
 			return move == "split vote: split-vote" || move == "forgotten vote: kill-voters"
 		}
@@ -136,7 +136,7 @@ func TestALightClusterSharesTheOpeningAndThenPlaysOnlyRandomEpisodes(t *testing.
 		played = played[2:]
 		require.Equal(t, first, played[0])
 		slices.Sort(played)
-		require.Equal(t, []string{reconfig.ChangeRoles, player.CombinationFault}, slices.Compact(played))
+		require.Equal(t, []string{player.ChangeRoles, player.CombinationFault}, slices.Compact(played))
 	}
 }
 

@@ -1,8 +1,8 @@
 // Package roles models the roles of a cluster's nodes, and generates the steps that change them. It does no I/O, and
 // takes all random choices from its caller's source.
 //
-// A [Model] covers one episode. It does not know which steps with an unknown outcome have taken effect, nor which steps
-// a node has heard of. It therefore allows only what leaves a majority of every configuration since the episode began.
+// A [Model] covers one script. It does not know which steps with an unknown outcome have taken effect, nor which steps
+// a node has heard of. It therefore allows only what leaves a majority of every configuration since the script began.
 package roles
 
 import (
@@ -22,17 +22,18 @@ type Step struct {
 	Old  string // the voter that Replace removes
 }
 
-// Abilities lists the steps that a system has.
-type Abilities struct {
-	// Rejoins means that a node can be added and removed while it runs. Otherwise [Model.Next] does neither.
-	Rejoins                                       bool
-	Learners, Demotes, Replaces, Transfers, Moves bool
-}
+// Nodes returns the nodes whose roles the step changes, starting with the one that Replace removes.
+func (s Step) Nodes() []string { return without([]string{s.Old, s.Node}, "") }
 
-// Rand is a source of random choices. Its methods are those of math/rand/v2.
-type Rand interface {
-	IntN(n int) int
-	Shuffle(n int, swap func(i, j int))
+// ShownBy reports whether some members are as the step leaves them.
+func (s Step) ShownBy(members membership.Config) bool {
+	switch s.Op {
+	case membership.Remove:
+		return !members.Contains(s.Node)
+	case membership.AddLearner, membership.Demote:
+		return slices.Contains(members.Learners, s.Node)
+	}
+	return slices.Contains(members.Voters, s.Node) && !members.Contains(s.Old)
 }
 
 // A roleSet holds the roles that a node may have.
@@ -47,21 +48,19 @@ const (
 // A node is the model's state for one node.
 type node struct {
 	now    roleSet
-	ever   roleSet // since the episode began
+	ever   roleSet // since the script began
 	ousted bool    // it may have lost its vote at some time, and then need not campaign or vote any more
 }
 
-// A Model is the state of an episode. It is immutable.
+// A Model holds the roles that the nodes may have. It is immutable.
 type Model struct {
-	can   Abilities
 	ids   []string
-	fixed []string
 	nodes map[string]node
 }
 
-// New returns the model of the given nodes, whose members are known. The nodes in fixed always remain voters.
-func New(ids, fixed []string, members membership.Config, can Abilities) Model {
-	m := Model{can: can, ids: ids, fixed: fixed, nodes: map[string]node{}}
+// New returns the model of the given nodes, all of which know the members.
+func New(ids []string, members membership.Config) Model {
+	m := Model{ids: ids, nodes: map[string]node{}}
 	for _, id := range ids {
 		role := absent
 		if slices.Contains(members.Voters, id) {
@@ -122,16 +121,41 @@ func (m Model) Voters() []string { return m.having(voter) }
 // Members returns the nodes that certainly are members.
 func (m Model) Members() []string { return m.where(func(n node) bool { return n.now&absent == 0 }) }
 
-// Steady returns the nodes that have been voters throughout the episode.
+// Strangers returns the nodes that certainly are no members.
+func (m Model) Strangers() []string { return m.having(absent) }
+
+// Steady returns the nodes that have been voters throughout.
 func (m Model) Steady() []string { return m.where(func(n node) bool { return n.ever == voter }) }
 
-// Demoted reports whether a node has lost its vote in this episode, and certainly is a learner.
-func (m Model) Demoted(id string) bool { return m.nodes[id].ousted && m.nodes[id].now == learner }
+// Ousted returns the nodes that may have lost their vote at some time.
+func (m Model) Ousted() []string { return m.where(func(n node) bool { return n.ousted }) }
 
-// Tolerates reports whether the nodes other than down are a majority of every configuration that may be in force. The
-// worst such configuration has all the voters that are down or ousted, and none of the new ones that could help.
-func (m Model) Tolerates(down ...string) bool {
+// MayVote reports whether a node is a voter of any configuration that may be in force.
+func (m Model) MayVote(id string) bool { return m.nodes[id].ever&voter != 0 }
+
+// MayServe reports whether the nodes other than down are a majority in the best case.
+func (m Model) MayServe(down ...string) bool {
 	balance := 0
+	for id, n := range m.nodes {
+		switch isDown := slices.Contains(down, id); {
+		case !isDown && m.MayVote(id):
+			balance++
+		case isDown && n.ever == voter:
+			balance--
+		}
+	}
+	return balance > 0
+}
+
+// Tolerates reports whether the nodes other than down are a majority of every configuration that may be in force.
+func (m Model) Tolerates(down ...string) bool { return m.balance(down) > 0 }
+
+// Margin returns how many more of the steady voters the cluster tolerates to be down. It may be negative.
+func (m Model) Margin(down ...string) int { return (m.balance(down) - 1) / 2 }
+
+// balance returns the votes that are available, less those that are not, in the worst configuration. That one has all
+// the voters that are down or ousted, and none of the new ones that could help.
+func (m Model) balance(down []string) (balance int) {
 	for id, n := range m.nodes {
 		switch {
 		case n.ever&voter == 0:
@@ -141,5 +165,5 @@ func (m Model) Tolerates(down ...string) bool {
 			balance++
 		}
 	}
-	return balance > 0
+	return balance
 }

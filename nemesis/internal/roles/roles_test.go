@@ -12,26 +12,27 @@ import (
 )
 
 var (
-	ids        = []string{"n1", "n2", "n3", "n4", "n5", "n6"}
-	everything = Abilities{Rejoins: true, Learners: true, Demotes: true, Replaces: true, Transfers: true}
+	ids    = []string{"n1", "n2", "n3", "n4", "n5", "n6"}
+	allOps = []membership.Op{membership.Add, membership.AddLearner, membership.Promote, membership.Demote,
+		membership.Remove, Replace}
 )
 
 // An episode is what a model generates for one seed.
 type episode struct {
 	victim  string
 	steps   []Step
-	down    []string
 	configs [][]string // the voters after every subset of the steps that were not refused
 	model   Model
 }
 
-func generate(seed uint64, fixed []string, can Abilities) episode {
+func generate(seed uint64, movable []string, ops []membership.Op) episode {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	voters := ids[:3+2*(seed%2)]
-	m := New(ids, fixed, membership.Config{Voters: voters, Learners: ids[5:]}, can)
-	e := episode{victim: m.Victim(rng, "n1"), configs: [][]string{voters}}
+	m := New(ids, membership.Config{Voters: voters, Learners: ids[5:]})
+	e := episode{configs: [][]string{voters}}
+	e.victim, _ = pick(rng, ids)
 	for range 4 {
-		s, ok := m.Next(rng, "n1", e.victim)
+		s, ok := m.Next(rng, Choice{Ops: ops, Nodes: movable, Preferred: e.victim, Away: []string{e.victim}})
 		if !ok {
 			break
 		}
@@ -44,30 +45,28 @@ func generate(seed uint64, fixed []string, can Abilities) episode {
 			}
 		}
 	}
-	e.down, e.model = m.Minority(rng, "n1", e.victim), m
+	e.model = m
 	return e
 }
 
 func votersAfter(voters []string, s Step) []string {
-	switch s.Op {
-	case membership.Add, membership.Promote, Replace:
-		return append(without(voters, s.Node, s.Old), s.Node)
-	case membership.Remove, membership.Demote:
+	if s.Op == membership.Remove || s.Op == membership.Demote || s.Op == membership.AddLearner {
 		return without(voters, s.Node)
 	}
-	return voters
+	return append(without(voters, s.Node, s.Old), s.Node)
 }
 
 func TestEveryPossibleConfigurationKeepsAMajority(t *testing.T) {
 	for seed := range uint64(2000) {
-		e := generate(seed, nil, everything)
-		require.NotContains(t, e.down, e.victim)
+		e := generate(seed, ids, allOps)
+		down := e.model.Steady()[:e.model.Margin()]
+		require.False(t, e.model.Tolerates(e.model.Steady()[:len(down)+1]...), "the minority is the largest")
 		for _, voters := range e.configs {
 			require.Greater(t, 2*len(without(voters, e.victim)), len(voters), "seed %d: %+v", seed, e)
-			require.Greater(t, 2*len(without(voters, e.down...)), len(voters), "seed %d: %+v", seed, e)
-			if s, ok := e.model.Removal(e.down); ok {
+			require.Greater(t, 2*len(without(voters, down...)), len(voters), "seed %d: %+v", seed, e)
+			if s, ok := e.model.Removal(down, nil); ok {
 				after := votersAfter(voters, s)
-				require.Greater(t, 2*len(without(after, e.down...)), len(after), "seed %d: %+v", seed, e)
+				require.Greater(t, 2*len(without(after, down...)), len(after), "seed %d: %+v", seed, e)
 			}
 		}
 	}
@@ -77,43 +76,41 @@ func TestEveryStepHitsTheVictimAndOtherNodes(t *testing.T) {
 	seen := map[string]bool{}
 	aimed, episodes := 0, 500
 	for seed := range uint64(episodes) {
-		e := generate(seed, nil, everything)
-		require.Equal(t, e, generate(seed, nil, everything), "the seed decides everything")
+		e := generate(seed, ids, allOps)
+		require.Equal(t, e, generate(seed, ids, allOps), "the seed decides everything")
 		for _, s := range e.steps {
 			seen[fmt.Sprint(s.Op, s.Node == e.victim)] = true
 		}
-		if e.steps[0].Node == e.victim {
+		if slices.Contains(e.steps[0].Nodes(), e.victim) {
 			aimed++
 		}
 	}
-	require.Len(t, seen, 2*7)
+	require.Len(t, seen, 2*len(allOps))
 	require.Greater(t, 2*aimed, episodes)
 }
 
 func TestStepsRespectTheSystemAndTheFixedNodes(t *testing.T) {
 	for seed := range uint64(300) {
-		for _, s := range generate(seed, nil, Abilities{Learners: true, Transfers: true}).steps {
-			require.Contains(t, []membership.Op{membership.Promote, membership.Transfer}, s.Op)
+		for _, s := range generate(seed, ids, []membership.Op{membership.Promote}).steps {
+			require.Equal(t, membership.Promote, s.Op)
 		}
-		e := generate(seed, ids[:2], everything)
+		e := generate(seed, ids[2:], allOps)
 		require.Subset(t, e.model.Steady(), ids[:2])
-		removal, _ := e.model.Removal(e.down)
+		removal, _ := e.model.Removal(ids[:1], ids[:2])
 		require.NotContains(t, ids[:2], removal.Node)
 	}
 }
 
 func TestTheVoteOfAPromotedVictimIsNeeded(t *testing.T) {
 	for _, n := range []int{3, 5} {
-		m := New(ids, nil, membership.Config{Voters: ids[:n], Learners: []string{"n6"}}, everything)
+		m := New(ids, membership.Config{Voters: ids[:n], Learners: []string{"n6"}})
 		m = m.After(Step{Op: membership.Promote, Node: "n6"}, membership.OK)
-		down := m.Minority(rand.New(rand.NewPCG(1, 1)), "n1", "n6")
-		require.Equal(t, "n1", down[0])
-		require.Len(t, without(m.Voters(), down...), (n+1)/2+1, "a smallest majority")
+		require.Equal(t, (n+1)/2+1, len(m.Voters())-m.Margin(), "a smallest majority")
 	}
 }
 
 func TestOnlyCertainMembersMustCatchUp(t *testing.T) {
-	m := New(ids, nil, membership.Config{Voters: ids[:3], Learners: []string{"n4"}}, everything)
+	m := New(ids, membership.Config{Voters: ids[:3], Learners: []string{"n4"}})
 	m = m.After(Step{Op: membership.Promote, Node: "n4"}, membership.Unknown)
 	m = m.After(Step{Op: membership.Add, Node: "n5"}, membership.Unknown)
 	m = m.After(Step{Op: Replace, Node: "n6", Old: "n3"}, membership.OK)
@@ -121,52 +118,10 @@ func TestOnlyCertainMembersMustCatchUp(t *testing.T) {
 	require.Equal(t, []string{"n1", "n2"}, m.Voters())
 }
 
-func TestPreparationEndsWithAnOddNumberOfVoters(t *testing.T) {
-	rng := rand.New(rand.NewPCG(1, 1))
-	for pool := 4; pool <= len(ids); pool++ {
-		for voters := 1; voters <= pool; voters++ {
-			m := New(ids[:pool], nil, membership.Config{Voters: ids[:voters]}, everything)
-			for range ids {
-				if s, needed := m.Prepare(rng, "n1", true); needed {
-					m = m.After(s, membership.OK)
-				}
-			}
-			require.True(t, slices.Contains([]int{3, 5}, len(m.Voters())), "%d of %d", voters, pool)
-			require.Len(t, m.Members(), min(pool, len(m.Voters())+1))
-		}
-	}
-}
-
-func TestLearnersOftenFailWithTheLeader(t *testing.T) {
-	m := New(ids, nil, membership.Config{Voters: ids[:3], Learners: []string{"n4", "n5"}}, everything)
-	seen := map[string]bool{}
-	for seed := range uint64(20) {
-		seen[fmt.Sprint(m.Minority(rand.New(rand.NewPCG(seed, 1)), "n1", "n5"))] = true
-	}
-	require.Equal(t, map[string]bool{"[n1]": true, "[n1 n4]": true}, seen)
-}
-
-func TestARaceKeepsAQuorumAndPrefersReplacements(t *testing.T) {
-	replacements, races := 0, 200
-	for seed := range uint64(races) {
-		m := New(ids, nil, membership.Config{Voters: ids[:3], Learners: []string{"n4"}}, everything)
-		step, ok := m.Race(rand.New(rand.NewPCG(seed, 1)), "n1", "n4")
-		if !ok {
-			continue
-		}
-		after := m.After(step, membership.Unknown)
-		require.True(t, after.Tolerates("n1") && after.Tolerates("n4"), "%+v", step)
-		if step.Op == Replace {
-			replacements++
-		}
-	}
-	require.Greater(t, 2*replacements, races)
-}
-
-func TestPreparationLeavesRoomForALearner(t *testing.T) {
-	m := New(ids[:5], nil, membership.Config{Voters: ids[:4]}, everything)
-	for wantsLearner, want := range map[bool]membership.Op{true: membership.Remove, false: membership.Add} {
-		step, _ := m.Prepare(rand.New(rand.NewPCG(1, 1)), "n1", wantsLearner)
-		require.Equal(t, want, step.Op)
-	}
+func TestARemovedNodeMayStillHelpButIsNotCountedOn(t *testing.T) {
+	m := New(ids[:3], membership.Config{Voters: ids[:3]})
+	m = m.After(Step{Op: membership.Remove, Node: "n2"}, membership.Unknown)
+	require.True(t, m.MayServe("n3"))
+	require.False(t, m.Tolerates("n3"))
+	require.False(t, m.MayServe("n2", "n3"))
 }

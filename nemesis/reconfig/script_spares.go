@@ -1,0 +1,154 @@
+package reconfig
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"coup/cluster"
+	"coup/history/membership"
+	"coup/nemesis"
+	"coup/nemesis/internal/roles"
+	"coup/nemesis/liveness"
+)
+
+// This file has what a Driver does for the steps that prepare a cluster without faults.
+
+// Control returns an error unless all nodes list themselves as the voters, and make the progress that a script may
+// require of them later.
+func (d *Driver) Control(ctx context.Context) error {
+	r := d.r
+	if err := r.ProveWithin(ctx, nemesis.ProofTime+r.failover, r.checkInitial); err != nil {
+		return err
+	}
+	return liveness.ExpectProgress(ctx, r.scene, r.original)
+}
+
+// Members returns the members as they were after the latest call of Control or Admit.
+func (d *Driver) Members() membership.Config { return d.r.config }
+
+// NewSpare starts a node that is not a member, or only reserves it if it must be added first. It returns its ID even
+// after an error, if it has one.
+func (d *Driver) NewSpare(ctx context.Context) (string, error) {
+	spare, err := d.r.prepareSpare(ctx)
+	if err != nil {
+		return "", fmt.Errorf("start a spare node: %w", err)
+	}
+	d.r.movable = append(d.r.movable, spare.ID)
+	return spare.ID, d.r.awaitJoinable(ctx, []cluster.Node{spare})
+}
+
+// Admit repeats a step that adds a spare node, until that node is listed and runs, and no request is pending.
+func (d *Driver) Admit(ctx context.Context, s roles.Step) error {
+	r := d.r
+	ctx, cancel := context.WithTimeout(ctx, Patience/3+2*r.failover)
+	defer cancel()
+	acknowledged := false
+	err := r.untilStalled(ctx, func(ctx context.Context) error {
+		for range 2 {
+			nemesis.Pause(ctx, time.Until(r.pendingUntil))
+			if err := r.recoverCluster(ctx); err != nil || r.violation != nil {
+				return err
+			}
+			if _, runs := r.runningNode(s.Node); runs && s.ShownBy(r.config) {
+				return nil
+			}
+			next := change{s.Op, s.Node}
+			if s.Op == membership.Add && slices.Contains(r.config.Learners, s.Node) && r.features.Learners {
+				next.op = membership.Promote // the addition has stopped halfway
+			} else if acknowledged || s.ShownBy(r.config) {
+				break
+			}
+			if err := r.sendToVoters(ctx, next); err != nil {
+				return err
+			}
+			acknowledged = true
+		}
+		return fmt.Errorf("%s was added, but is not listed or has not started yet", s.Node)
+	})
+	if err == nil {
+		d.Decide()
+	}
+	return err
+}
+
+// RequireCatchUp requires that all members catch up. The first learner need not, since some systems send learners
+// nothing.
+func (d *Driver) RequireCatchUp(ctx context.Context, situation string) error {
+	r := d.r
+	test := liveness.Test{Scene: r.scene, Connected: r.config.Members(), Situation: situation,
+		Grace: liveness.ControlTime + cluster.TraitsOf(r.Cluster).Start}
+	if d.LearnersKeepUp() {
+		return test.RequireProgress(ctx, r.config.Members())
+	}
+	if err := test.RequireProgress(ctx, r.config.Voters); err != nil {
+		return err
+	}
+	if len(r.config.Learners) == 0 || r.shared.learnersLag.Load() {
+		return nil
+	}
+	return d.awaitFirstLearner(ctx, test)
+}
+
+// LearnersKeepUp reports whether a learner of the cluster has ever caught up. All later ones then must.
+func (d *Driver) LearnersKeepUp() bool { return d.r.shared.learnersKeepUp.Load() }
+
+// awaitFirstLearner waits for the learners as long as for any member.
+func (d *Driver) awaitFirstLearner(ctx context.Context, test liveness.Test) error {
+	r := d.r
+	caughtUp := liveness.CaughtUp(ctx, r.scene, r.config.Voters, r.config.Learners)
+	deadline := r.scene.View.(liveness.Referee).LivenessDeadline(liveness.CatchUp, test.Grace)
+	if deadline == nil {
+		r.shared.learnersKeepUp.Store(liveness.Expect(ctx, r.scene, caughtUp) == nil)
+		return nil
+	}
+	for {
+		over := deadline.Over() // before the last attempt, so that a stall cannot come between the two
+		err := caughtUp()
+		if r.shared.learnersKeepUp.Store(err == nil); err == nil || ctx.Err() != nil {
+			return err
+		}
+		if exited := test.CheckRunning(ctx); exited != nil {
+			return exited
+		}
+		if over {
+			r.shared.learnersLag.Store(true)
+			d.laggingLearners = nemesis.SummarizeError(err)
+			return nil
+		}
+		nemesis.Pause(ctx, liveness.PollInterval)
+	}
+}
+
+// Move gives a dead member another address, and tells the cluster. If that fails, Heal tells it.
+func (d *Driver) Move(ctx context.Context, member string) error {
+	r := d.r
+	r.unannounced = member
+	if err := r.Cluster.(cluster.Mover).Move(ctx, member); err != nil {
+		return err
+	}
+	if err := r.announceMove(ctx); err != nil {
+		return err
+	}
+	nemesis.Pause(ctx, time.Until(r.pendingUntil)) // a late request could add the member again after its removal
+	d.Decide()
+	return nil
+}
+
+// announceMove sends the new address of a member that has moved, until the cluster acknowledges it. Before that, a
+// listing may name the member by an address that no node has.
+func (r *reconfiguration) announceMove(ctx context.Context) error {
+	if r.unannounced == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, listingWait+2*r.failover)
+	defer cancel()
+	move := change{membership.Move, r.unannounced}
+	err := nemesis.Eventually(ctx, restorePause, func() error { return r.sendToVoters(ctx, move) })
+	if err != nil {
+		return fmt.Errorf("announce the new address of %s: %w", r.unannounced, err)
+	}
+	r.unannounced = ""
+	return nil
+}

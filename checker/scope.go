@@ -195,7 +195,7 @@ func countLeaders(observations []record.Observation) (elected int) {
 	return elected + len(terms)
 }
 
-// countMembershipChanges counts the acknowledged requests, and one change for a fault or an action that records only
+// countMembershipChanges counts the effective requests, and one change for a fault or an action that records only
 // its result.
 func countMembershipChanges(faults []record.Fault) (changes int) {
 	listed := func(f record.Fault) bool { return f.Attempt == record.Installed && f.Voters != nil }
@@ -216,28 +216,62 @@ func countMembershipChanges(faults []record.Fault) (changes int) {
 	return changes
 }
 
-// countEffectiveRequests counts the acknowledged requests, except those that ask for what a member already is.
+// countEffectiveRequests counts the acknowledged requests, except those that ask for what a member already is. A
+// request with an unknown outcome, as that of a join always is, counts once a listing shows its effect.
 func countEffectiveRequests(h *membership.History) (count int) {
+	type goal struct {
+		member string
+		role   membership.Op
+	}
 	latest := map[string]membership.Op{}
 	for _, voter := range h.Initial.Voters {
 		latest[voter] = membership.Add
 	}
-	for _, r := range h.Requests {
-		if !r.Op.Changes() || r.Result != membership.OK {
-			continue
-		}
-		switch r.Op {
-		case membership.Promote:
-			r.Op = membership.Add
-		case membership.Demote:
-			r.Op = membership.AddLearner
-		}
-		if r.Op != cmp.Or(latest[r.Member], membership.Remove) && !r.Continued {
+	unknown := map[goal]membership.Request{}
+	apply := func(g goal, r membership.Request) {
+		if g.role != cmp.Or(latest[g.member], membership.Remove) && !r.Continued {
 			count++
 		}
-		latest[r.Member] = r.Op
+		latest[g.member] = g.role
+		delete(unknown, g)
+	}
+	for _, r := range h.Requests {
+		switch g := (goal{r.Member, requestedRole(r.Op)}); {
+		case r.Op.Changes() && r.Result == membership.OK:
+			apply(g, r)
+		case r.Op.Changes() && r.Result == membership.Unknown:
+			unknown[g] = r
+		case r.Listed != nil && r.Consistency != membership.Stale:
+			for g, request := range unknown {
+				if g.role == listedRole(*r.Listed, g.member) {
+					apply(g, request)
+				}
+			}
+		}
 	}
 	return count
+}
+
+// requestedRole returns Add for a change that makes a node a voter, AddLearner for a learner, and Remove for neither.
+func requestedRole(op membership.Op) membership.Op {
+	switch op {
+	case membership.Promote, membership.Join:
+		return membership.Add
+	case membership.Demote:
+		return membership.AddLearner
+	}
+	return op
+}
+
+// listedRole returns the role of a node in the terms of requestedRole.
+func listedRole(c membership.Config, node string) membership.Op {
+	switch {
+	case slices.Contains(c.Voters, node):
+		return membership.Add
+	case c.Contains(node):
+		return membership.AddLearner
+	}
+	return membership.Remove
 }
 
 // successfulForms returns the sorted forms of statements that were part of a successful operation.

@@ -133,6 +133,25 @@ func TestARequestWithoutEffectIsNoMembershipChange(t *testing.T) {
 	require.Equal(t, 2, countMembershipChanges([]record.Fault{{Membership: h}}))
 }
 
+func TestAChangeWithAnUnknownOutcomeCountsOnceItIsListed(t *testing.T) {
+	listing := func(voters ...string) membership.Request {
+		return membership.Request{Op: membership.List, Result: membership.OK, Consistency: membership.Converged,
+			Listed: &membership.Config{Voters: voters}}
+	}
+	join := membership.Request{Op: membership.Join, Member: "n2", Result: membership.Unknown}
+	lost := membership.Request{Op: membership.Remove, Member: "n2", Result: membership.Unknown}
+	remove := membership.Request{Op: membership.Remove, Member: "n2", Result: membership.OK}
+	for want, requests := range [][]membership.Request{
+		{join, listing("n1")},
+		{join, join, listing("n1", "n2"), listing("n1"), listing("n1", "n2")},
+		{join, listing("n1", "n2"), remove, listing("n1")},
+		{join, listing("n1", "n2"), lost, listing("n1"), remove, join, listing("n1", "n2")},
+	} {
+		h := &membership.History{Initial: membership.Config{Voters: []string{"n1"}}, Requests: requests}
+		require.Equal(t, want, countMembershipChanges([]record.Fault{{Membership: h}}))
+	}
+}
+
 func TestTheRemovalsOfAScriptAreCountedWithoutAHistory(t *testing.T) {
 	listed := record.Fault{Attempt: record.Installed, Voters: []string{"n1", "n2"}}
 	unproven := record.Fault{Attempt: record.Indeterminate, Voters: []string{"n1", "n2", "n3"}}

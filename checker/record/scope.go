@@ -43,7 +43,8 @@ type Scope struct {
 	LinearizableOps int `json:"linearizable_operations,omitempty"`
 	// SuspectKeys counts the registers that were not, or whose check did not finish.
 	SuspectKeys int `json:"suspect_keys,omitempty"`
-	// Leaders counts the leaderships that nodes reported, and MembershipChanges the changes that they acknowledged.
+	// Leaders counts the leaderships that nodes reported, and MembershipChanges the changes that they acknowledged
+	// or listed.
 	Leaders           int `json:"leaders,omitempty"`
 	MembershipChanges int `json:"membership_changes,omitempty"`
 	// Disruptions is nil if they were not counted, as for a history without a run.

@@ -68,6 +68,11 @@ func (f Facts) Symptom() string {
 	return text
 }
 
+// A HopelessError ends a wait for nodes whose facts are [Facts.Hopeless].
+type HopelessError struct{ Facts Facts }
+
+func (e *HopelessError) Error() string { return e.Facts.Symptom() }
+
 // Judge returns the harness error for a cluster that coup has given up on. log returns the last lines of a node's log.
 func Judge(f Facts, log func(node string) []string) record.Reason {
 	d := f.diagnose()

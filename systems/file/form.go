@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"coup/checker/startup"
 	"coup/cluster"
 	"coup/history"
 	"coup/internal/process"
@@ -21,6 +23,8 @@ const (
 	formPause       = 100 * time.Millisecond
 	// formKey has the form of a workload's keys, which a client may rely on, but no workload gets that far.
 	formKey = "k2000000000"
+	// failedWrite precedes the client's error for a write to formKey.
+	failedWrite = "a write failed: "
 )
 
 var _ cluster.Forming = (*System)(nil)
@@ -132,17 +136,19 @@ func (f *former) leads(ctx context.Context, n cluster.Node) error {
 			write.Value = history.Text("1")
 		}
 		if done := f.connection.Client().Do(ctx, write); done.Type != history.OK {
-			return fmt.Errorf("a write failed: %s", done.Error)
+			return errors.New(failedWrite + done.Error)
 		}
 	}
 	return nil
 }
 
-// await repeats try until it succeeds. It fails if a node exits, or with the given problem of the node with index i if
-// the time for a start passes.
+// await repeats try until it succeeds. It fails if a node exits, if the errors show a mistake in the setup, or with the
+// given problem of the node with index i if the time for a start passes.
 func (f *former) await(ctx context.Context, i int, problem string, try func(context.Context) error) error {
 	limit := cmp.Or(f.system.Traits().Start, formStepTime) + f.system.failover
-	deadline := time.Now().Add(limit)
+	begun := time.Now()
+	facts := startup.Facts{Ready: f.system.Traits().Start, Grace: limit, Port: f.system.Traits().ServingPort()}
+	var failures startup.Tally
 	for {
 		attempt, cancel := context.WithTimeout(ctx, formRequestTime)
 		failure := try(attempt)
@@ -156,7 +162,13 @@ func (f *former) await(ctx context.Context, i int, problem string, try func(cont
 				return &cluster.StartError{Node: n.ID, Err: errors.New("it exited while the cluster was forming")}
 			}
 		}
-		if time.Now().After(deadline) {
+		facts.Waited = time.Since(begun)
+		failures.Add(strings.TrimPrefix(failure.Error(), failedWrite), facts.Waited)
+		facts.Nodes = []startup.Node{{ID: nodes[i].ID, Error: failures.Main()}}
+		if facts.Hopeless() {
+			return &cluster.StartError{Node: nodes[i].ID, Err: &startup.HopelessError{Facts: facts}}
+		}
+		if facts.Waited > limit {
 			return &cluster.StartError{Node: nodes[i].ID, Err: fmt.Errorf("%s within %v: %w", problem, limit, failure)}
 		}
 		if err := process.Sleep(ctx, formPause); err != nil {

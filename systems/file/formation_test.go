@@ -6,10 +6,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/record"
+	"coup/checker/startup"
 	"coup/cluster"
 	"coup/history"
 	"coup/workload"
@@ -140,6 +143,38 @@ func TestANodeJoinsOnlyAWorkingCluster(t *testing.T) {
 	c = &slowElection{state: "dead"}
 	f = &former{system: s, nodes: c, connection: c}
 	require.ErrorContains(t, f.join(t.Context(), 0), "n1: it exited")
+}
+
+// failingStatus is a cluster whose status requests always fail.
+type failingStatus struct {
+	slowElection
+	failure string
+}
+
+func (c *failingStatus) Observe(context.Context, cluster.Node) record.Observation {
+	return record.Observation{Error: c.failure}
+}
+
+func TestAFormationEndsEarlyOnlyAtAClearMistake(t *testing.T) {
+	const exits = "the client program exited without a response"
+	for _, test := range []struct {
+		keys, failure string
+		want          time.Duration
+	}{
+		{"", exits, startup.Patience},
+		{"ready = '20s'", exits, 20 * time.Second},
+		{"", "connection refused", formStepTime},
+	} {
+		s, err := Read(write(t, "start = ['x']\nclient = ['y']\nformation.join = []\n"+test.keys))
+		require.NoError(t, err)
+		synctest.Test(t, func(t *testing.T) {
+			c := &failingStatus{failure: test.failure}
+			f := &former{system: s, nodes: c, connection: c}
+			begun := time.Now()
+			require.ErrorContains(t, f.join(t.Context(), 0), test.failure)
+			require.InDelta(t, test.want.Seconds(), time.Since(begun).Seconds(), 1, test)
+		})
+	}
 }
 
 func TestAnotherBuildReplacesTheServerAndNotItsWrapper(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 
 	"coup/checker/model"
 	"coup/checker/record"
+	"coup/checker/startup"
 	"coup/cluster"
 	"coup/cluster/buildlog"
 	"coup/internal/format"
@@ -55,8 +56,12 @@ func (r *running) startCluster(ctx context.Context) systems.Connection {
 			r.info.Findings = append(r.info.Findings, interruption("while the cluster was starting"))
 			return nil
 		}
-		if start, is := errors.AsType[*cluster.StartError](err); is &&
-			record.BlameStall(stalls.Stalled(), time.Since(stalls.begun)) == "" {
+		stalled := record.BlameStall(stalls.Stalled(), time.Since(stalls.begun)) != ""
+		if hopeless, is := errors.AsType[*startup.HopelessError](err); is && !stalled {
+			r.info.SetupError = &hopeless.Facts
+			return nil
+		}
+		if start, is := errors.AsType[*cluster.StartError](err); is && !stalled {
 			r.info.Findings = append(r.info.Findings, record.Reason{Verdict: record.Harness, Checker: NameProcesses,
 				Text:    fmt.Sprintf("%s does not start: %v.", start.Node, start.Err),
 				Details: rundir.LastLogLines(r.dir, start.Node)})

@@ -95,12 +95,29 @@ func (s *System) joinsByItself() bool {
 
 func (s *System) declares(op history.F) bool { return slices.Contains(s.declared, string(op)) }
 
-// MissingMembershipRequests returns the optional requests that the client program does not declare.
+// JoinSetting returns the key that decides how a joining node starts. The system must have a [membership] table.
+func (s *System) JoinSetting() string {
+	switch m := s.Membership; {
+	case len(m.Join) > 0:
+		return "membership.join"
+	case len(m.Environment) > 0:
+		return "membership.environment"
+	case len(m.Files) > 0:
+		return "membership.files"
+	}
+	return "formation.join"
+}
+
+// MissingMembershipRequests returns the optional requests that the client program could declare, but does not.
 func (s *System) MissingMembershipRequests() (names []string) {
 	if s.Membership == nil {
 		return nil
 	}
-	for _, op := range []history.F{addLearner, promoteMember, demoteMember, transferToMember, moveMember, replaceVoters} {
+	optional := []history.F{addLearner, promoteMember, demoteMember, transferToMember, moveMember, replaceVoters}
+	if !s.declares(addMember) { // nodes add themselves, and the other requests add members or need learners
+		optional = []history.F{transferToMember, moveMember}
+	}
+	for _, op := range optional {
 		if !s.declares(op) {
 			names = append(names, string(op))
 		}

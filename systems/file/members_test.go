@@ -157,3 +157,10 @@ class Store:
 	require.EqualError(t, demoter.Demote(ctx, "n1", "n2"), "demote n2 at n1: n2 keeps its vote")
 	require.EqualError(t, demoter.(cluster.Transferrer).Transfer(ctx, "n1", "n2"), "transfer to n2 at n1: n2 cannot lead")
 }
+
+func TestNodesThatAddThemselvesNeedNoRequestsThatAddMembers(t *testing.T) {
+	s, err := Read(write(t, "start = ['x']\nclient = ['y']\nformation.join = ['-j']\nmembership.removed_log = 'bye'"))
+	require.NoError(t, err)
+	s.declared = []string{"list-members", "remove-member"}
+	require.Equal(t, []string{"transfer-to-member", "move-member"}, s.MissingMembershipRequests())
+}

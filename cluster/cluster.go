@@ -31,6 +31,10 @@ type Node struct {
 	// Wiped counts how often the node's disk was emptied (by Grower.Remove) or replaced with an older copy (by
 	// DiskAccess.SetBack). Each time, the node lost durable state, such as its votes and acknowledged writes.
 	Wiped int
+	// Joins means that Grower.Add has started the node, to join a cluster that exists. It must not form one of its own,
+	// even if it is the first node and its disk is empty. Wiped does not show that: a repeated first start
+	// increments it too.
+	Joins bool
 	// Name is what the node is called outside coup, such as the name of its pod. It is empty if it has no other name.
 	Name string
 }

@@ -154,6 +154,8 @@ func TestNodesCanBeAddedAndRemoved(t *testing.T) {
 		require.NoError(t, err)
 		synctest.Wait()
 		require.Equal(t, "n3", added.ID)
+		require.True(t, added.Joins)
+		require.False(t, c.Nodes()[0].Joins)
 		require.Empty(t, c.host("n3").Peers(), "a joining node must not bootstrap")
 		connect(t, c.host("n1"), c.host("n3"))
 		write(t, c.host("n3").Disk(), "log", "text", true)

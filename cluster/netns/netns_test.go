@@ -351,7 +351,8 @@ func TestAddAndRemoveInNamespaces(t *testing.T) {
 	require.ErrorContains(t, c.Remove(t.Context(), "n2", true), "runs")
 	added, err := c.Add(t.Context(), "")
 	require.NoError(t, err)
-	require.Equal(t, cluster.Node{ID: "n3", ClientURL: "http://10.77.0.13:4100", Address: "10.77.0.13"}, added)
+	want := cluster.Node{ID: "n3", ClientURL: "http://10.77.0.13:4100", Address: "10.77.0.13", Joins: true}
+	require.Equal(t, want, added)
 	require.Equal(t, added, c.Nodes()[2])
 	require.Equal(t, answer{ID: "n3", Lives: 1, Join: true, Peers: "n1=10.77.0.11,n2=10.77.0.12"}, ask(t, added))
 	ask(t, c.Nodes()[0])

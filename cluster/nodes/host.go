@@ -32,7 +32,7 @@ type Real interface {
 // A Host is the place where one node runs, such as a container. Each environment implements it. Calls never overlap,
 // except for calls to Reached and BreakDisk.
 type Host interface {
-	// Reached returns the node's current addresses for clients and peers. It leaves ID and Wiped unset.
+	// Reached returns the node's current addresses for clients and peers. It leaves ID, Wiped and Joins unset.
 	Reached() cluster.Node
 	// Member returns the node's entry in the packet.Network.
 	Member() packet.Member

@@ -258,6 +258,7 @@ func (c *Cluster[H]) view(n *Node[H]) (v cluster.Node) {
 		v = n.Host.Reached()
 	}
 	v.ID, v.Wiped = n.ID, n.wiped
+	v.Joins = n.begins == cluster.Join || n.begins == cluster.JoinReadOnly
 	return v
 }
 

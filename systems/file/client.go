@@ -29,6 +29,8 @@ type request struct {
 	// Nodes holds the URLs of all nodes by name. It is set for ready, because the program may have to form the cluster.
 	Nodes   map[string]string `json:"nodes,omitempty"`
 	Timeout float64           `json:"timeout"` // seconds
+	// Joins is set for ready if the program must not form a cluster at this node. See cluster.Node.
+	Joins bool `json:"joins,omitempty"`
 	// Alone is set for role if there is only one node. A program that needs no more can do without ready, which would
 	// double the requests of each status poll.
 	Alone bool `json:"alone,omitempty"`

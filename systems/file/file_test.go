@@ -375,6 +375,7 @@ func TestTheClientReportsRoleAndReadiness(t *testing.T) {
 *hello*) echo '{"result":"ok","knows":["role","ready"]}';;
 *role*odd*) echo '{"result":"fail","error":"no table","impossible":true}';;
 *role*'"alone":true'*) echo '{"result":"ok","value":"leader","term":1}';;
+*ready*'"joins":true'*) echo '{"result":"fail","error":"it joins"}';;
 *ready*n3*) echo '{"result":"fail","error":"it copies"}';;
 *ready*) echo '{"result":"ok"}';;
 *role*n1*) echo '{"result":"ok","value":"leader"}';;
@@ -405,7 +406,7 @@ client = ["sh", "asks.sh"]`)
 	defer c.Close()
 	seen := func(id string) (o record.Observation) {
 		require.Eventually(t, func() bool { // the first response may be too late
-			o = c.Observe(t.Context(), cluster.Node{ID: id, ClientURL: server.URL})
+			o = c.Observe(t.Context(), cluster.Node{ID: id, ClientURL: server.URL, Joins: id == "spare"})
 			return !strings.Contains(o.Error, "the client program")
 		}, time.Minute, time.Millisecond)
 		return o
@@ -416,6 +417,7 @@ client = ["sh", "asks.sh"]`)
 	require.Equal(t, record.Observation{Node: "n1", Role: "leader", Leader: "n1"}, seen("n1"))
 	require.Equal(t, record.Observation{Node: "n2", Role: "follower", Leader: "n1"}, seen("n2"))
 	require.Equal(t, "not ready: it copies", seen("n3").Error)
+	require.Equal(t, "not ready: it joins", seen("spare").Error)
 	require.Equal(t, history.ErrorImpossible+": no table", seen("odd").Error)
 	require.Equal(t, record.Observation{Node: "n4", Role: "leader", Leader: "n4", Of: []string{"shard 3"}}, seen("n4"))
 	require.Equal(t, []string{"shard 1", "shard 2"}, seen("n5").Of)

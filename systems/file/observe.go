@@ -74,6 +74,7 @@ func (c *connection) askClient(ctx context.Context, node cluster.Node) record.Ob
 		question := request{Op: about, Node: node.ID, URL: node.ClientURL, URLs: node.Further.ByPort(),
 			Endpoint: c.endpoint(node.ID), Namespace: c.namespace}
 		if about == requestReady {
+			question.Joins = node.Joins
 			question.Nodes = map[string]string{}
 			for _, n := range c.nodes() {
 				question.Nodes[n.ID] = n.ClientURL

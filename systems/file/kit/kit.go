@@ -36,6 +36,8 @@ type Request struct {
 	URL   string            `json:"url"`   // its client URL, http://HOST:PORT
 	URLs  map[string]string `json:"urls"`  // URLs of its additional ports, by port number
 	Nodes map[string]string `json:"nodes"` // for "ready": the URLs of all nodes, by name
+	// Joins is set for "ready" if a membership change has started the node. Do not form a cluster at such a node.
+	Joins bool `json:"joins"`
 	// Workload is set if Op is an operation that this workload defines for itself, and not a built-in one.
 	Workload string `json:"workload"`
 	// Member is the node that "add-member", "add-learner", "promote-member", "demote-member", "move-member" or

@@ -19,6 +19,8 @@ What a method returns is the value of the answer. A dict has the answer's furthe
 or an acquire that returns False found another value, or another holder. There may also be the methods role and ready, and the
 attributes scan = True and lasts = 3.0, after how many seconds without a request a connection is made anew.
 
+If ready forms the cluster, it must not do so when request.get("joins") is true: that node is to join an existing one.
+
 To let coup compare the replicas, role returns {"value": "leader", "applied": index, "state_hash": text}: the index of the
 last entry that the node has applied, and a hash of its keys and values at that index, as a string or an integer. The
 fields "term", "first_index", "last_index" and "last_term" let coup explain a failure, and recognize a snapshot.

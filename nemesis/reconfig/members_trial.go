@@ -17,7 +17,7 @@ import (
 )
 
 // This file has the trial of a membership API. It adds a spare node, removes it and adds it again, which shows whether
-// the adapter works, and what a removed node does.
+// the adapter works, and what a removed node does. A thorough trial then empties the disk of the first node.
 
 const (
 	// trialTime bounds each step of a trial once the nodes respond, in addition to two failovers.
@@ -98,9 +98,9 @@ type trial struct {
 }
 
 // TryMembership reports each step of a trial, and stops at the first that fails. thorough includes the optional
-// requests. Without it, only the listing is tried if it is known what a removed node does. A trial must precede the
-// workload, because only then is the exit of the spare node excused. An error means that the original members could not
-// be restored.
+// requests and the first node. Without it, only the listing is tried if it is known what a removed node does. A trial
+// must precede the workload, because only then is the exit of the spare node excused. An error means that the original
+// members could not be restored.
 func TryMembership(ctx context.Context, c cluster.Cluster, view nemesis.View, thorough bool,
 	report func(TrialStep)) error {
 	scene := &nemesis.Scene{Cluster: c, View: view, Rand: rand.New(rand.NewPCG(0, 0))}
@@ -123,10 +123,35 @@ func TryMembership(ctx context.Context, c cluster.Cluster, view nemesis.View, th
 			return err
 		}
 	}
+	if err := t.restoreMembers(ctx); err != nil || !works || !thorough {
+		return err
+	}
+	return t.tryFirstNode(ctx)
+}
+
+// restoreMembers ends the trial with the original members.
+func (t *trial) restoreMembers(ctx context.Context) error {
 	if healed := t.Heal(ctx); healed.Result != nemesis.ResultHealed {
 		return errors.New(healed.Reason)
 	}
 	return nil
+}
+
+// joinSetting returns the key of the system file that decides how a joining node starts.
+func (t *trial) joinSetting() string {
+	if file, is := t.software.(interface{ JoinSetting() string }); is {
+		return file.JoinSetting()
+	}
+	return "membership.join"
+}
+
+// joinRemedy returns the remedy for a node that does not become a member after its start.
+func (t *trial) joinRemedy() string {
+	if t.features.JoinsOnStart {
+		return "make " + t.joinSetting() + " add the node that it starts"
+	}
+	return "make " + t.joinSetting() + " start a node that waits to be added; if a node must be added before it " +
+		"starts, set membership.add_before_start"
 }
 
 // step reports a step, and whether it has succeeded.
@@ -137,8 +162,7 @@ func (t *trial) step(name, detail string, err error, remedy string) bool {
 	}
 	if log, exited := t.spareExit(); exited {
 		err = fmt.Errorf("%s exited: %s", t.spare, cmp.Or(strings.Join(log[max(0, len(log)-1):], ""), "it logged nothing"))
-		remedy = "make membership.join start a node that waits to be added; if a node must be added before it starts, " +
-			"set membership.add_before_start"
+		remedy = t.joinRemedy()
 	}
 	t.report(TrialStep{Name: name, Detail: cluster.SummarizeOutput(nemesis.ErrorText(err)), Remedy: remedy})
 	return false
@@ -180,7 +204,7 @@ func (t *trial) tryStart(ctx context.Context) bool {
 	if _, exited := t.spareExit(); exited {
 		err = errors.New("it exited")
 	}
-	return t.step("start a spare node", t.spare+" runs", err, "check membership.join")
+	return t.step("start a spare node", t.spare+" runs", err, "check "+t.joinSetting())
 }
 
 // watchSpare reports whether the spare node exits, or done becomes true, within a time limit.
@@ -270,12 +294,12 @@ func (t *trial) tryVoter(ctx context.Context) bool {
 	}
 	remedy := requestRemedy(name)
 	if t.features.JoinsOnStart {
-		name, remedy = "join", "make formation.join add the node that it starts"
+		name, remedy = "join", t.joinRemedy()
 	}
 	err := t.makeVoter(ctx)
 	t.started = err == nil
 	if slices.Contains(t.config.Voters, t.spare) || t.lastError == nil && !t.settled {
-		remedy = "make membership.join start a node that listens for its peers, and forms no cluster of its own"
+		remedy = "make " + t.joinSetting() + " start a node that listens for its peers, and forms no cluster of its own"
 	}
 	if err != nil && t.spareLags(ctx) {
 		remedy += "; or make role report the Raft log index in applied"
@@ -422,9 +446,11 @@ func (t *trial) discardSpare(ctx context.Context) error {
 		return cmp.Or(t.sendToVoters(ctx, change{membership.Remove, t.spare}), errors.New("no listing confirms it"))
 	})
 	if err != nil {
-		return fmt.Errorf("the spare node %s could not be removed: %w", t.spare, err)
+		return fmt.Errorf("%s could not be removed: %w", t.spare, err)
 	}
 	node, _ := t.runningNode(t.spare)
-	t.offline[t.spare], t.movable = cluster.Node{ID: node.ID, Address: node.Address}, nil // a pending request may add it
+	// It keeps its address, because a pending request may add it.
+	t.offline[t.spare] = cluster.Node{ID: node.ID, Address: node.Address, Wiped: node.Wiped + 1}
+	t.movable = nil
 	return Dismiss(ctx, t.Executor, t.spare, kill, true)
 }

@@ -84,7 +84,112 @@ func TestATrialPassesEachStyleOfMembership(t *testing.T) {
 			for _, step := range steps {
 				require.Empty(t, step.Remedy, "%s: %v", style, step)
 			}
-			require.Equal(t, "rejoin", steps[len(steps)-1].Name, style)
+			require.Equal(t, "rejoin", steps[len(steps)-2].Name, style)
+			require.Equal(t, "n1 has rejoined with an empty disk", steps[len(steps)-1].Detail, style)
+		})
+	}
+}
+
+// A wipingStore counts how often n1 is wiped. If forms is set, n1 then leads a cluster until it is added.
+type wipingStore struct {
+	*memberStore
+	wipes *atomic.Int32
+	forms bool
+}
+
+func (s wipingStore) Remove(ctx context.Context, id string, wipe bool) error {
+	if id == "n1" {
+		s.wipes.Add(1)
+	}
+	return s.memberStore.Remove(ctx, id, wipe)
+}
+
+func (s wipingStore) alone(node string) bool {
+	return s.forms && node == "n1" && s.wipes.Load() > 0 && !slices.Contains(s.voters(), node)
+}
+
+func (s wipingStore) Ask(ctx context.Context, node string) (nemesis.Standing, error) {
+	if s.alone(node) {
+		return nemesis.Standing{Leader: node}, nil
+	}
+	return s.memberStore.Ask(ctx, node)
+}
+
+// Catches a second wipe, which the trial would take for an exit of the node.
+func TestATrialWipesTheFirstNodeOnce(t *testing.T) {
+	for style := range memberStyles {
+		synctest.Test(t, func(t *testing.T) {
+			s := newMemberStore(t, 3, style, "", 1)
+			c := wipingStore{memberStore: s, wipes: new(atomic.Int32)}
+			tryMembership(t, c, s)
+			require.EqualValues(t, 1, c.wipes.Load(), style)
+		})
+	}
+}
+
+func TestATrialLooksForASecondClusterBeforeItAddsTheFirstNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 3, "stops", "", 1)
+		c := wipingStore{memberStore: s, wipes: new(atomic.Int32), forms: true}
+		s.server.Membership.List = func(ctx context.Context, at cluster.Node) ([]string, []string, error) {
+			if c.alone(at.ID) {
+				return []string{at.ID}, nil, nil
+			}
+			return s.list(ctx, at)
+		}
+		var last reconfig.TrialStep
+		require.Error(t, reconfig.TryMembership(t.Context(), c, c, true, func(step reconfig.TrialStep) { last = step }))
+		require.Contains(t, last.Detail, "formed a second cluster")
+		require.NotContains(t, s.voters(), "n1")
+	})
+}
+
+// Catches a doctor that accepts a client that forms a cluster whenever it finds n1 empty.
+func TestATrialDetectsAFirstNodeThatFormsASecondCluster(t *testing.T) {
+	for _, style := range []string{"stale", "stops"} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newMemberStore(t, 3, style, "", 1)
+			s.server.Membership.List = func(ctx context.Context, at cluster.Node) ([]string, []string, error) {
+				if nodes := nemesis.IDs(s); at.ID == "n1" && nodes[0] != "n1" { // it has been started again
+					return []string{"n1"}, nil, nil
+				}
+				return s.list(ctx, at)
+			}
+			var last reconfig.TrialStep
+			err := reconfig.TryMembership(t.Context(), s, s, true, func(step reconfig.TrialStep) { last = step })
+			require.Contains(t, last.Detail, "formed a second cluster", style)
+			require.Contains(t, last.Remedy, "joins", style)
+			require.Error(t, err, "the run must not go on with two clusters")
+		})
+	}
+}
+
+// formationSystem starts its joining nodes with formation.join.
+type formationSystem struct{ *systems.Server }
+
+func (formationSystem) JoinSetting() string { return "formation.join" }
+
+// A formationStore is a memberStore whose spare node exits at once.
+type formationStore struct{ learningStore }
+
+func (s formationStore) Software() cluster.Software { return formationSystem{s.server} }
+
+func (s formationStore) Add(ctx context.Context, id string) (cluster.Node, error) {
+	if id != "" { // it was to add itself
+		return cluster.Node{}, errors.New("it exited")
+	}
+	return s.memberStore.Add(ctx, id)
+}
+
+func TestATrialNamesTheSettingThatStartsAJoiningNode(t *testing.T) {
+	for _, style := range []string{"stale", "joins"} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newMemberStore(t, 3, style, "", 1)
+			c := formationStore{learningStore{memberStore: s, exited: func(node string) bool { return node == "n4" }}}
+			var last reconfig.TrialStep
+			_ = reconfig.TryMembership(t.Context(), c, c, true, func(step reconfig.TrialStep) { last = step })
+			require.Contains(t, last.Remedy, "formation.join", style)
+			require.NotContains(t, last.Remedy, "membership.join", style)
 		})
 	}
 }
@@ -140,7 +245,7 @@ func TestATrialLearnsWhatARemovedNodeDoes(t *testing.T) {
 			c := learningStore{s, &learningSystem{Server: s.server}, does("closes"), does("exits")}
 			add, remove := s.server.Membership.Add, s.server.Membership.Remove
 			s.server.Membership.Remove = func(ctx context.Context, at, member cluster.Node) error {
-				if _, again := behaviors.Load(member.ID); !again {
+				if _, again := behaviors.Load(member.ID); !again && member.ID == "n4" {
 					defer behave(ctx, member.ID, test.removed)
 				}
 				return remove(ctx, at, member)
@@ -194,7 +299,7 @@ func TestARejoinedNodeMustVote(t *testing.T) {
 				c := zombieStore{learningStore{memberStore: s, system: &learningSystem{Server: s.server}}, votes}
 				steps := tryMembership(t, c, s)
 				want := map[bool]string{true: "has rejoined with its data", false: "it does not vote"}[votes]
-				require.Contains(t, steps[len(steps)-1].Detail, want)
+				require.Contains(t, steps[len(steps)-2].Detail, want)
 				require.Equal(t, !votes, reconfig.LearnedRemoval(c).FailedRejoin != "")
 				require.Empty(t, s.Cuts)
 			})
@@ -231,7 +336,7 @@ func TestATrialAcceptsWhatAnotherClusterLearnsMeanwhile(t *testing.T) {
 		s.listingLag = 0
 		var removed sync.Map
 		c := learningStore{memberStore: s, system: &learningSystem{Server: s.server}}
-		c.closed = func(node string) bool { _, closed := removed.Load(node); return closed }
+		c.closed = func(node string) bool { _, closed := removed.Load(node); return closed && node == "n4" }
 		add, remove := s.server.Membership.Add, s.server.Membership.Remove
 		s.server.Membership.Remove = func(ctx context.Context, at, member cluster.Node) error {
 			removed.Store(member.ID, true)
@@ -244,7 +349,7 @@ func TestATrialAcceptsWhatAnotherClusterLearnsMeanwhile(t *testing.T) {
 			return add(ctx, at, member)
 		}
 		steps := tryMembership(t, c, s)
-		require.Empty(t, steps[len(steps)-1].Remedy)
+		require.False(t, slices.ContainsFunc(steps, func(s reconfig.TrialStep) bool { return s.Remedy != "" }), steps)
 	})
 }
 

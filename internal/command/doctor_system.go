@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -88,7 +89,16 @@ func concludeExamination(t *terminal.Terminal, found diagnosis, dir string, asJS
 		return err
 	}
 	if !works {
-		return fmt.Errorf("%s failed a check: apply the remedies above. The nodes' logs are in %s", found.System, dir)
+		return fmt.Errorf("%s failed a check%s. The nodes' logs are in %s", found.System, nextStep(found.Checks), dir)
 	}
 	return os.RemoveAll(dir)
+}
+
+// nextStep continues the message about failed checks. It is empty if none of them has a remedy.
+func nextStep(checks []cluster.Capability) string {
+	hasRemedy := func(c cluster.Capability) bool { return !c.OK && !c.Optional && c.Remedy != "" }
+	if slices.ContainsFunc(checks, hasRemedy) {
+		return ": apply the remedies above"
+	}
+	return ""
 }

@@ -49,7 +49,13 @@ func Checks(r rundir.Record, report checker.Report, trial []reconfig.TrialStep, 
 		checks = append(checks, cluster.Capability{Name: "membership", Optional: true, Detail: "not tried",
 			Remedy: "it needs 3 nodes and the table [membership]; see docs/guides/membership.md"})
 	}
-	checks = append(checks, failures(report, trial)...)
+	crashed := crashes(report)
+	checks = slices.Concat(checks, crashed, failures(report, trial, len(crashed) > 0))
+	for i, c := range checks {
+		if len(crashed) > 0 && !c.Optional { // the crash may be why it failed, and no setting cures that
+			checks[i].Remedy = ""
+		}
+	}
 	for i := range checks {
 		checks[i].Detail, checks[i].Remedy = format.Visible(checks[i].Detail), format.Visible(checks[i].Remedy)
 	}
@@ -169,11 +175,44 @@ func restart(events []nemesis.Event, report checker.Report) []cluster.Capability
 		Remedy: "start also restarts a node with its data: move arguments for the first start to [formation]"}}
 }
 
-// failures returns a line for each finding of the run, except for a lack of testing and the result of the trial.
-func failures(report checker.Report, trial []reconfig.TrialStep) (checks []cluster.Capability) {
+// isCrash reports whether an anomaly is the crash of a node that had started. One that cannot restart may only have the
+// wrong arguments.
+func isCrash(kind record.AnomalyKind) bool {
+	return kind == record.AnomalyExit || kind == record.AnomalyLoggedCrash
+}
+
+// crashes returns a line for each distinct crash, with the title that a run gives it.
+func crashes(report checker.Report) (checks []cluster.Capability) {
+	for _, f := range report.DistinctFailures {
+		if !isCrash(f.Kind) {
+			continue
+		}
+		var others []string
+		for _, i := range f.Reasons {
+			if a := report.Reasons[i].Anomaly; a != nil {
+				others = append(others, nemesis.Without(a.Nodes, slices.Concat(f.Nodes, others)...)...)
+			}
+		}
+		c := cluster.Capability{Name: "crash", Detail: f.Title}
+		if len(others) > 0 {
+			c.Detail += " (" + format.List(others) + " too)"
+		}
+		checks = append(checks, c)
+	}
+	return checks
+}
+
+// failures returns a line for each finding of the run, except for crashes, a lack of testing, and the consequences of a
+// failed trial.
+func failures(report checker.Report, trial []reconfig.TrialStep, crashed bool) (checks []cluster.Capability) {
 	trialFailed := slices.ContainsFunc(trial, func(s reconfig.TrialStep) bool { return s.Remedy != "" })
 	for _, r := range report.Reasons {
-		if r.Verdict == record.Pass || r.Gap != "" || r.Verdict == record.Inconclusive && trialFailed {
+		switch {
+		case r.Verdict == record.Pass, r.Gap != "", r.Verdict == record.Inconclusive && trialFailed:
+			continue
+		case crashed && r.Verdict == record.Harness && trialFailed:
+			continue
+		case crashed && r.Verdict == record.Violation && r.Anomaly != nil && isCrash(r.Anomaly.Kind):
 			continue
 		}
 		checks = append(checks, cluster.Capability{Name: cmp.Or(r.Checker, "run"), Detail: r.Text, Remedy: r.Hint})

@@ -58,11 +58,11 @@ type derivation func(Record, Symptom) string
 // The terminal may have room for only the first few sentences, so those that tell mechanisms apart come first.
 var (
 	outageDerivations = []derivation{leadershipInOutage, nodeInOutage, laggingNode, snapshotOfNode, logsWithoutLeader,
-		changesBefore}
-	anomalyDerivations = []derivation{repeatedWrite, changeBehindMismatch, failureOfWrite, unacknowledgedWrite,
-		restartsAfterWrite, snapshotOfNode, earlierReadOfNode, roleOfNode, returnOfNode, absenceDuringWrite,
-		writeAtDeposedLeader, electionWithOlderLog, unseenWrite, otherReads, laterWriteAtNode, termOfWrite,
-		restartsBetweenLeaders}
+		wipeOfNode, changesBefore}
+	anomalyDerivations = []derivation{wipeOfNode, repeatedWrite, changeBehindMismatch, failureOfWrite,
+		unacknowledgedWrite, restartsAfterWrite, snapshotOfNode, earlierReadOfNode, roleOfNode, returnOfNode,
+		absenceDuringWrite, writeAtDeposedLeader, electionWithOlderLog, unseenWrite, otherReads, laterWriteAtNode,
+		termOfWrite, restartsBetweenLeaders}
 )
 
 // Facts returns sentences on the state of the cluster during a symptom, the most telling first.

@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -268,4 +269,35 @@ func TestChangesBefore(t *testing.T) {
 	early := Record{Actions: r.Actions[:1]}
 	require.Empty(t, changesBefore(early, outage()))
 	require.Equal(t, "The last request before it was `add n5` at 1.0s.", changesBefore(early, outage("n5")))
+}
+
+func TestARemovedNodeWithAnEmptyDiskIsMentionedFirst(t *testing.T) {
+	action := func(name string, fault, at int) actions.Action {
+		return actions.Action{Name: name, FaultID: fault, Nodes: []string{"n2"}, Begun: ms(at), Request: true}
+	}
+	remove := action("remove", 1, 1000)
+	for name, test := range map[string]struct {
+		wiped   int
+		actions []actions.Action
+		want    string
+	}{
+		"outside": {2000, []actions.Action{remove},
+			"n2 had been removed at 1.0s and restarted with an empty disk, and had not been added again."},
+		"just added": {8000, []actions.Action{remove, action("add", 1, 8500)},
+			"n2 had been removed at 1.0s and restarted with an empty disk."},
+		"added long ago":          {2000, []actions.Action{remove, action("add", 1, 2500)}, ""},
+		"wiped later":             {11_000, []actions.Action{remove}, ""},
+		"never removed":           {8000, nil, ""},
+		"copied by another fault": {8000, []actions.Action{remove, action("old-copy", 2, 7000)}, ""},
+	} {
+		wiped := leads("n2", test.wiped, 1)
+		wiped.Wiped = 1
+		r := after(wiped)
+		r.Actions = test.actions
+		if facts := r.Facts(stale("n2")); test.want != "" {
+			require.Equal(t, test.want, facts[0], name)
+		} else {
+			require.NotContains(t, strings.Join(facts, " "), "empty disk", name)
+		}
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"coup/checker/record"
+	"coup/history/membership"
 	"coup/internal/format"
 	"coup/internal/judge/actions"
 )
@@ -66,3 +67,54 @@ func restartsAfterWrite(r Record, s Symptom) string {
 	}
 	return fmt.Sprintf("%s down %s after the missed write.", who, format.Latency(when-s.Since))
 }
+
+// wipeOfNode says that a node of the symptom had been removed and had lost its data, if that was recent or the node was
+// still no member.
+func wipeOfNode(r Record, s Symptom) string {
+	moment := s.Moment()
+	for _, node := range s.Nodes {
+		removed, wiped, found := r.lastWipe(node, moment)
+		if !found {
+			continue
+		}
+		text := fmt.Sprintf("%s had been removed at %s and restarted with an empty disk", node, format.Time(removed))
+		if _, isMember := r.membershipOf(node, moment); !isMember {
+			return text + ", and had not been added again."
+		}
+		if moment-wiped < recent {
+			return text + "."
+		}
+	}
+	return ""
+}
+
+// lastWipe returns when a node was last removed in order to empty its disk, and when it was first seen afterward.
+func (r Record) lastWipe(node string, before time.Duration) (removed, wiped time.Duration, found bool) {
+	var count int
+	var previous time.Duration
+	for _, o := range r.Observations {
+		if o.Node == node && o.Wiped > count && o.Asked <= before+pollDelay {
+			count = o.Wiped
+			previous = wiped
+			wiped = o.Time
+		}
+	}
+	// The count also grows if a fault copies the disk or repeats the first start, but no removal precedes that.
+	var fault int
+	for _, a := range slices.Backward(r.Actions) {
+		if a.Begun > wiped || a.Begun < previous || a.Refused || !slices.Contains(a.Nodes, node) {
+			continue
+		}
+		if fault != 0 && a.FaultID != fault {
+			break
+		}
+		fault = a.FaultID
+		if a.Name == string(membership.Remove) || a.Name == replaceFault {
+			return a.Begun, wiped, count > 0
+		}
+	}
+	return 0, 0, false
+}
+
+// replaceFault removes a voter and empties its disk, without a record of its requests.
+const replaceFault = "replace"

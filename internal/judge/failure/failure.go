@@ -308,6 +308,9 @@ func describe(group []*symptom, faults []*fault, run Run) checker.Failure {
 		f.PriorSuspect = &first.prior.describeSuspects(faults, run.Logs)[0]
 	}
 	proof.tell(&f, run)
+	if text := proof.unprovenFault(faults, run); text != "" {
+		f.Observed = slices.Insert(f.Observed, 0, text)
+	}
 	return f
 }
 

@@ -2,11 +2,13 @@ package failure
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"coup/checker"
 	"coup/checker/progress"
 	"coup/checker/record"
+	"coup/internal/format"
 	"coup/internal/judge/actions"
 	"coup/internal/judge/diagnosis"
 )
@@ -67,6 +69,29 @@ func (s *symptom) tell(f *checker.Failure, run Run) {
 	if missing != "" { // the suspect and the cause stay, because known failures list them
 		f.Suspects[0].Action = missing + " " + SuspectText(f.Suspects[0])
 	}
+}
+
+// unprovenFault returns a sentence on the latest fault before a symptom if that was never proven active, or "". Such a
+// fault is no suspect, but the failure itself may have prevented its proof. If there is a suspect, a fault that had
+// ended is not worth mentioning.
+func (s *symptom) unprovenFault(faults []*fault, run Run) string {
+	facts := s.facts(run)
+	moment := facts.Moment()
+	var latest *fault
+	for _, f := range faults {
+		if f.begun <= moment {
+			latest = f
+		}
+	}
+	if moment == record.Never || latest == nil || !latest.unproven || s.suspect() != nil && latest.cleared < moment {
+		return ""
+	}
+	trigger, found := diagnosis.Trigger(latest.parts(run.Actions), facts)
+	mentioned := facts.Outage && trigger.Request // the facts of an outage have the last request
+	if found && trigger.Within != "" && !mentioned {
+		return run.record().Describe(trigger)
+	}
+	return fmt.Sprintf("coup began to inject %s at %s.", latest.source.Label(), format.Time(latest.begun))
 }
 
 // parts returns the actions of a fault that is a suspect as a whole although it has several: a reconfiguration, or a

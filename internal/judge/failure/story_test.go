@@ -179,3 +179,22 @@ func TestOnlyASnapshotBeforeTheSymptomIsQuoted(t *testing.T) {
 	f := Group([]record.Reason{reason}, Run{Logs: Logs{Dir: logs, Clock: clock}})[0]
 	require.Equal(t, []string{"n2 had logged `installed snapshot 2` 3.0s earlier."}, f.Observed)
 }
+
+func TestAnUnprovenFaultIsMentionedButIsNoCause(t *testing.T) {
+	join := membership.Request{Op: membership.Join, Member: "n4", Node: "n4", Invoke: 6 * time.Second,
+		Return: 8 * time.Second, Result: membership.Unknown}
+	h := &membership.History{Requests: []membership.Request{join}}
+	run := Run{Events: []nemesis.Event{{ID: 1, Fault: "concurrent-reconfig", Phase: nemesis.Install,
+		Start: 5 * time.Second, End: time.Minute, Result: nemesis.ResultIndeterminate, Targets: []string{"n4"},
+		Membership: h}}}
+	run.Actions = []actions.Action{{Name: "join", Within: "concurrent-reconfig", FaultID: 1, Nodes: []string{"n4"},
+		Detail: "unknown", Begun: join.Invoke, Cleared: join.Return, Proven: true, Request: true}}
+	exit := record.Anomaly{Kind: record.AnomalyExit, Nodes: []string{"n2"}, At: 10 * time.Second}
+	f := Group([]record.Reason{exit.Reason(record.Violation, "n2 exited.")}, run)[0]
+	require.Equal(t, NoFault, f.Cause)
+	require.Contains(t, f.Observed, "`join n4` was requested at 6.0s (unknown; in concurrent-reconfig).")
+
+	f = Group([]record.Reason{outageBetween(10, 40)}, run)[0]
+	require.Contains(t, f.Observed, "coup began to inject concurrent-reconfig at 5.0s.")
+	require.Empty(t, Group([]record.Reason{outageBetween(1, 4)}, run)[0].Observed, "the fault came later")
+}

@@ -113,7 +113,7 @@ func (r Result) Unseen() []checker.KnownFailure {
 
 // combine returns the report of the whole search.
 func (r Result) combine() checker.Report {
-	var total campaign.Total
+	var total, searched campaign.Total
 	run := r.record()
 	for _, c := range run.Clusters {
 		part := c.Report
@@ -123,6 +123,7 @@ func (r Result) combine() checker.Report {
 		if total.Add(part); !run.Searched() { // the clusters of a search that passes may have failed
 			total.AddDetails(fmt.Sprint("Cluster ", c.Number), part)
 		} else {
+			searched.AddDetails(fmt.Sprint("Cluster ", c.Number), checker.Report{Checkers: part.Checkers})
 			for _, f := range part.Faults {
 				f.Verdict, f.Reasons = record.Pass, nil // the reasons of the search have those that count
 				total.AddFault(f)
@@ -132,6 +133,11 @@ func (r Result) combine() checker.Report {
 	all, judged := total.Report(), run.Verdict()
 	all.Verdict, all.Reasons, all.DistinctFailures = judged.Verdict, judged.Reasons, judged.DistinctFailures
 	all.Scope = r.withNotes(all.Scope)
+	for _, worst := range searched.Report().Checkers {
+		if worst.Verdict == record.Pass { // the reasons of the search have the other results that count
+			all.Checkers = append(all.Checkers, worst)
+		}
+	}
 	all.Checkers = slices.Insert(all.Checkers, 0, checker.Result{Name: "runs", Verdict: all.Verdict, Summary: r.summary(all)})
 	return all
 }

@@ -39,6 +39,8 @@ type world struct {
 	setups []runner.Setup
 	images int                               // the cluster that checks crash images; 0 if none does
 	also   func(cluster int) []record.Reason // further reasons; may be nil
+	// checkers returns the results of a cluster's checkers. It may be nil.
+	checkers func(cluster int) []checker.Result
 }
 
 func (w *world) run(_, _ context.Context, s runner.Setup, _ Member) (runner.Conclusion, error) {
@@ -47,6 +49,9 @@ func (w *world) run(_, _ context.Context, s runner.Setup, _ Member) (runner.Conc
 		return runner.Conclusion{}, err
 	}
 	r, took := checker.Report{Verdict: record.Pass}, s.Options.Duration
+	if w.checkers != nil {
+		r.Checkers = w.checkers(len(w.setups))
+	}
 	for _, b := range w.bugs {
 		i := slices.IndexFunc(s.Faults, func(f nemesis.Fault) bool { return slices.Contains(b.faults, f.Name) })
 		if i < 0 || b.after > took || b.cause == failure.PowerLoss && !s.Options.LoseUnsynced {
@@ -129,6 +134,19 @@ func TestOneBugDoesNotHideTheNext(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, record.Violation, stored.Verdict, "latest must not be the last cluster, which passed")
 	require.Len(t, stored.DistinctFailures, 3)
+}
+
+func TestASearchKeepsTheCheckersThatPassedInEveryCluster(t *testing.T) {
+	w := &world{bugs: []bug{unsynced}, checkers: func(cluster int) []checker.Result {
+		objects := checker.Result{Name: checker.NameObjects, Verdict: record.Pass}
+		if cluster == 2 {
+			objects.Verdict = record.Inconclusive
+		}
+		return []checker.Result{objects, {Name: checker.NameConsistency, Verdict: record.Pass, Summary: "All do."}}
+	}}
+	r := w.search(t, t.Context(), faults)
+	want := checker.Result{Name: checker.NameConsistency, Verdict: record.Pass, Summary: "Cluster 1: All do."}
+	require.Equal(t, []checker.Result{want}, r.Report.Checkers[1:])
 }
 
 func TestBugsWithOneSignatureStayApart(t *testing.T) {

@@ -52,6 +52,8 @@ func TestTheHistoryIsCalledLinearizableOnlyIfItWasFoundSo(t *testing.T) {
 		"showed no anomaly, which proves nothing after a harness error": {Verdict: record.Harness, Scope: scope(9, 900, 0)},
 		"satisfies the workload's model: 2 of 2 sets are consistent": {Scope: new(record.Scope),
 			Checkers: result(checker.NameObjects, record.Pass)},
+		"checked against the declared guarantee, stale-reads": {
+			Scope: &record.Scope{Consistency: &record.Consistency{Guarantee: "stale-reads"}}},
 		"no register was checked for linearizability": {Scope: &record.Scope{Keys: 9},
 			Checkers: []checker.Result{{Name: checker.NameLinearizability, Verdict: record.Pass, Skipped: true}}},
 		"linearizable: 70 operations on 7 keys, checked by coup's own algorithm and not by Porcupine": {
@@ -60,6 +62,13 @@ func TestTheHistoryIsCalledLinearizableOnlyIfItWasFoundSo(t *testing.T) {
 		r.Stats.Invoked = 1
 		require.Equal(t, want, textOf(Test{Report: r}.Answers(), History))
 	}
+}
+
+func TestAnUnprovenFaultIsNotRuledOut(t *testing.T) {
+	line, _ := CauseOf(checker.Failure{Uncertain: true})
+	require.Equal(t, "Unknown: a fault had begun, but was not proven active.", line.Text)
+	line, _ = CauseOf(checker.Failure{})
+	require.Equal(t, "No fault is suspected.", line.Text)
 }
 
 func TestOnlyAPassHasSurvived(t *testing.T) {

@@ -60,6 +60,8 @@ func CauseOf(f checker.Failure) (line Line, details string) {
 	switch {
 	case f.NeedsNoFault:
 		return Line{Label: Cause, Text: "No fault: it also occurred in a run without any."}, ""
+	case len(f.Suspects) == 0 && f.Uncertain:
+		return Line{Label: LikelyCause, Text: "Unknown: a fault had begun, but was not proven active."}, ""
 	case len(f.Suspects) == 0:
 		return Line{Label: LikelyCause, Text: "No fault is suspected."}, ""
 	}

@@ -56,6 +56,15 @@ func (t Test) history() string {
 			parts = append(parts, fmt.Sprintf("the check of %s is undecided", c.standard))
 		}
 	}
+	// The report of a series may have only the scope of its parts, which does not say whether they passed.
+	unreported := resultOf(r, checker.NameConsistency).Verdict == "" && !violates(r, checker.NameConsistency)
+	if s.Consistency != nil && unreported {
+		text := "checked against the declared guarantee, " + s.Consistency.Guarantee
+		if t.Part != "" {
+			text += ", " + t.Part
+		}
+		parts = append(parts, text)
+	}
 	if len(parts) == 0 && r.Stats.Invoked > 0 && r.Scope != nil {
 		return "no register was checked for linearizability"
 	}

@@ -19,7 +19,7 @@ const firstNodeStep = "wipe the first node"
 // could not be restored.
 func (t *trial) tryFirstNode(ctx context.Context) error {
 	members := t.original
-	first := &trial{reconfiguration: newReconfiguration(t.scene, t.name), report: t.report, spare: members[0]}
+	first := &trial{reconfiguration: newReconfiguration(t.scene), report: t.report, spare: members[0]}
 	if err := t.ProveWithin(ctx, trialTime+2*t.failover, first.checkInitial); err != nil {
 		return err
 	}

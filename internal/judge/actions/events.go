@@ -40,9 +40,15 @@ func Injections(events []nemesis.Event) (all []Injection) {
 		if whole.Heal.Opaque {
 			all = append(all, sum)
 		}
+		var former *Injection
+		if whole.Class == nemesis.ClassMembership { // it was one cause before it was a script
+			former = &Injection{Name: whole.Name, Class: whole.Class, Install: whole.Install,
+				Heal: nemesis.Event{Phase: nemesis.Heal, Start: whole.Heal.Start, End: whole.Heal.End}}
+		}
 		for _, part := range whole.Heal.Actions() {
 			in := InScript(part)
 			in.Within = whole.Name
+			in.Former = former
 			if part.Summarized {
 				in.Former = &sum
 				in.Observed = sum.Observed

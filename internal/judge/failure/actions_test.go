@@ -128,3 +128,25 @@ func TestASuspectNamesItsNodesAndLinks(t *testing.T) {
 	voter := nemesis.Outcome{Targets: []string{"n3"}, Processes: map[string]cluster.ProcessState{"n3": {State: "dead"}}}
 	require.Equal(t, "n3 was killed between 1.0s and 3.0s (kill-voters).", text("kill-voters", voter, nemesis.Outcome{}))
 }
+
+func TestAnActionOfChangeRolesIsNamedAndKeepsTheFormerCause(t *testing.T) {
+	action := func(name, fault string, at time.Duration, o nemesis.Outcome) nemesis.ScriptAction {
+		o.Result = nemesis.ResultInstalled
+		return nemesis.ScriptAction{Name: name, Heal: nemesis.Event{Phase: nemesis.Heal},
+			Install: nemesis.Event{Fault: fault, Phase: nemesis.Install, Start: at, End: at, Outcome: o}}
+	}
+	faults := joinFaults([]nemesis.Event{
+		{Fault: "change-roles", Phase: nemesis.Install, Result: nemesis.ResultInstalled,
+			Combination: new(nemesis.Combination)},
+		{Fault: "change-roles", Phase: nemesis.Heal, End: 4 * time.Second, Combination: &nemesis.Combination{
+			Actions: []nemesis.ScriptAction{
+				action(nemesis.ReplaceMember, "combination", time.Second, nemesis.Outcome{Targets: []string{"n2", "n4"}}),
+				action("", "split", 2*time.Second, nemesis.Outcome{Targets: []string{"n1"},
+					Links: nemesis.Between([]string{"n1"}, []string{"n3"})}),
+			}}},
+	})
+	s := &symptom{Anomaly: new(record.Anomaly), suspects: faults[1:]}
+	require.Equal(t, "n2 was replaced with n4 at 1.0s (replace-member, in change-roles).", faults[0].describe(s).Text)
+	require.Equal(t, Partition, s.cause(faults))
+	require.Equal(t, membershipChange, s.causeAlias(faults))
+}

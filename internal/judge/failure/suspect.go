@@ -236,6 +236,15 @@ func (f *fault) describe(s *symptom) checker.Suspect {
 	return suspect
 }
 
+// memberActions holds the predicate for each membership request of a script.
+var memberActions = map[string]string{
+	nemesis.RemoveMember: "was removed", nemesis.AddVoter: "was added as a voter",
+	nemesis.AddLearner: "was added as a learner", nemesis.PromoteMember: "was promoted",
+	nemesis.DemoteMember: "was demoted", nemesis.ReplaceMember: "was replaced with",
+	nemesis.MoveMember: "got another address", nemesis.StartSpare: "was started as a spare node",
+	nemesis.TransferLeadership: "was given the leadership",
+}
+
 // action describes what the fault did, without the final period.
 func (f *fault) action(s *symptom) string {
 	if f.source.Opaque {
@@ -246,6 +255,10 @@ func (f *fault) action(s *symptom) string {
 		return f.connectionAction()
 	}
 	when := "at " + format.Time(f.begun)
+	if did, requested := memberActions[f.source.Name]; requested && f.source.Within != "" && len(f.Targets) > 0 {
+		did = strings.Join(append([]string{did}, f.Targets[1:]...), " ")
+		return fmt.Sprintf("%s %s %s (%s)", f.names(f.Targets[:1]), did, when, f.source.Label())
+	}
 	if f.FirstStart {
 		when = "in the first start"
 	} else if hang := s.changesHangSince(); f.class == nemesis.ClassMembership && f.begun < hang && hang < f.cleared {
@@ -324,7 +337,7 @@ func (f *fault) killsAfterWaiting() bool {
 func (f *fault) whereText() string {
 	const longest = 120
 	switch cuts := f.source.Cuts(); {
-	case f.source.Opaque:
+	case f.source.Opaque, memberActions[f.source.Name] != "" && f.source.Within != "":
 	case f.cause == membershipChange && f.Membership == nil && len(f.Targets) > 0:
 		return " The change concerned " + strings.TrimSuffix(f.names(f.Targets), ",") + "."
 	case cuts != "" && f.Degradation == nil && (!f.isolatesOnlyTargets() || len(f.killed) > 0):

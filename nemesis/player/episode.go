@@ -77,7 +77,9 @@ func paletteFor(c cluster.Cluster, has func(fault string) bool) *generator.Palet
 
 func suitsEpisodes(form script.Form, c cluster.Cluster) bool {
 	switch form {
-	case script.Crash, script.CrashAt, script.Move:
+	case script.Move:
+		return canMove(c)
+	case script.Crash, script.CrashAt:
 		// An attached container loses its network when it dies, so its links could not be proven to be restored.
 		return cluster.TraitsOf(c).Attached == nil
 	case script.Isolate, script.Drop, script.Cut, script.Elect, script.AwaitLeader, script.Flood, script.RequireCatchUp:

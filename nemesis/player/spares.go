@@ -87,6 +87,9 @@ func (p *player) move(ctx context.Context, s selected) error {
 	if !slices.Contains(p.members.planned.Voters(), member) {
 		return errors.New(member + " is not a voter")
 	}
+	if !canMove(p.scene.Cluster) {
+		return errors.New("the environment cannot give a node another address")
+	}
 	if err := p.prepare(ctx); err != nil {
 		return err
 	}
@@ -100,6 +103,12 @@ func (p *player) move(ctx context.Context, s selected) error {
 		return err
 	}
 	return p.members.driver.RequireCatchUp(ctx, member+" had returned at another address")
+}
+
+// canMove is no ability, because only a cluster whose nodes exist can tell.
+func canMove(c cluster.Cluster) bool {
+	mover, moves := c.(cluster.Mover)
+	return moves && mover.CanMove()
 }
 
 // sparesFor returns how many spare nodes a random script may make. Two let three voters become five.

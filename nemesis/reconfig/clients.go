@@ -89,11 +89,10 @@ func Features(c cluster.Cluster) (f cluster.MembershipFeatures) {
 	_, demotes := admin.(cluster.Demoter)
 	_, transfers := admin.(cluster.Transferrer)
 	_, readdresses := admin.(cluster.Readdresser)
-	mover, moves := c.(cluster.Mover)
 	f.Replaces = f.Replaces && replaces
 	f.Demotes = f.Demotes && demotes
 	f.Transfers = f.Transfers && transfers
-	f.Moves = f.Moves && readdresses && moves && mover.CanMove()
+	f.Moves = f.Moves && readdresses
 	return f
 }
 

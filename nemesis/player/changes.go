@@ -59,6 +59,7 @@ func (p *player) sendChange(ctx context.Context, leader string, step roles.Step)
 	m := &p.members
 	before := m.listed
 	certain := !m.driver.Undecided()
+	m.silence = unansweredRequest{}
 	a := p.beginChange(step)
 	result := m.driver.Send(ctx, leader, step)
 	if result == membership.Refused && step.Op != membership.Remove && !step.ShownBy(before) {
@@ -74,7 +75,11 @@ func (p *player) sendChange(ctx context.Context, leader string, step roles.Step)
 		patience = p.failover
 	}
 	known := membership.Unknown
-	if p.awaitListing(ctx, step, patience) && certain {
+	shown := p.awaitListing(ctx, step, patience)
+	if !shown && result == membership.Unknown {
+		m.silence = unansweredRequest{a.Install.Start, step.Nodes()}
+	}
+	if shown && certain {
 		// Unless listings are linearizable, a majority confirms only the voters.
 		confirmed := m.driver.ChecksListings() || !slices.Equal(before.Voters, m.listed.Voters)
 		if confirmed && !step.ShownBy(before) {

@@ -24,10 +24,11 @@ const sendTime = 300 * time.Millisecond
 // playerMembers holds the membership requests of a script. They are made one after another in the background, because
 // the next steps may be there to keep them from committing.
 type playerMembers struct {
-	planned   roles.Model   // assumes that the requests that have not ended will have unknown outcomes
-	requested bool          // a step has changed the members, or has tried to
-	leaving   []string      // the nodes that may exit at any moment, because they were removed
-	idle      chan struct{} // closed once the latest request has ended; nil before the first
+	planned    roles.Model       // assumes that the requests that have not ended will have unknown outcomes
+	requested  bool              // a step has changed the members, or has tried to
+	leaving    []string          // the nodes that may exit at any moment, because they were removed
+	idle       chan struct{}     // closed once the latest request has ended; nil before the first
+	unanswered unansweredRequest // silence, when the requests were last idle
 
 	// These belong to the requests until they are idle.
 	driver  *reconfig.Driver // nil before the first
@@ -35,6 +36,13 @@ type playerMembers struct {
 	listed  membership.Config // by a majority, most recently
 	changes []memberChange    // since the members were last seen to be the original ones
 	refused string            // a clause on the first request that was refused
+	silence unansweredRequest // the latest request, if neither a response nor a listing has shown its outcome
+}
+
+// An unansweredRequest is the zero value if there is none.
+type unansweredRequest struct {
+	at    time.Duration
+	nodes []string
 }
 
 // reset sets the members, which all nodes know.
@@ -120,6 +128,7 @@ func (p *player) awaitMembers() {
 	if p.members.idle != nil {
 		<-p.members.idle
 		p.members.planned = p.members.model
+		p.members.unanswered = p.members.silence
 	}
 }
 
@@ -172,7 +181,11 @@ func (p *player) transfer(ctx context.Context, s selected) error {
 	queued := p.now()
 	p.request(ctx, func(ctx context.Context, sending func()) {
 		leader := cmp.Or(p.watch().Leader(queued, ""), leader)
-		if leader == successor || !slices.Contains(p.members.model.Voters(), successor) {
+		if leader == successor {
+			return
+		}
+		if !slices.Contains(p.members.model.Voters(), successor) {
+			p.members.refused = cmp.Or(p.members.refused, "could not transfer to "+successor+", which may have no vote")
 			return
 		}
 		admin := reconfig.API(p.scene.Cluster).Administer(p.scene.Cluster.Nodes())
@@ -184,6 +197,7 @@ func (p *player) transfer(ctx context.Context, s selected) error {
 		err := admin.(cluster.Transferrer).Transfer(ctx, leader, successor)
 		if reconfig.ResultOf(err) == membership.Refused {
 			a.Install.Result = nemesis.ResultSkipped
+			p.members.refused = cmp.Or(p.members.refused, "asked to transfer to "+successor+", which the leader refused")
 			return
 		}
 		leads := func(w nemesis.Watch) bool { return w.Leader(a.Install.Start, "") == successor }

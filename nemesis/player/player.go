@@ -55,7 +55,7 @@ type player struct {
 	resolver *script.Resolver
 	// generated means that the script has tested something as soon as one of its actions is proven.
 	generated bool
-	// ofRoles means that one of those actions must be a change of the members or of the leader.
+	// ofRoles means that one of those actions must change the members or the leader, and be no preparation.
 	ofRoles bool
 	// builtIn means that the script is that of a [scripted] fault. It then knows the leader from its scene and from its
 	// waits, which ask the nodes themselves, because the moment after an election matters.
@@ -77,6 +77,7 @@ type player struct {
 	breakages               []*breakage // those that have not been repaired
 	maintenance             playerMaintenance
 	resumeClients           func()        // nil unless the clients are stopped
+	prepared                int           // how many of the actions belong to script.Preparations
 	flooded                 int           // the writes that the latest flood got accepted
 	leader                  string        // the latest that was seen
 	consensus               bool          // a connected majority must make progress
@@ -186,7 +187,13 @@ func (p *player) play(ctx context.Context) {
 	p.consensus = liveness.OwesProgress(ctx, p.scene)
 	p.resolver = script.NewResolver(playerCluster{p, ctx})
 	for i, step := range p.script.Steps {
+		if p.generated && handlers[step.Form].disturbs && p.changesMayHang() {
+			break
+		}
 		err := p.take(ctx, i)
+		if slices.Contains(script.Preparations, step.Form) {
+			p.prepared = len(p.actions)
+		}
 		if errors.Is(err, liveness.ErrMissed) { // the run has recorded the outage
 			p.unfinished = ""
 			return

@@ -94,10 +94,16 @@ func (p *player) withRecord(o nemesis.Outcome) nemesis.Outcome {
 		changesRoles := a.ChangesMembers() || a.Name == nemesis.TransferLeadership
 		return a.Install.Result == nemesis.ResultInstalled && (changesRoles || !p.ofRoles)
 	}
+	tested := slices.ContainsFunc(p.actions, proven)
+	if p.ofRoles {
+		tested = slices.ContainsFunc(p.actions[p.prepared:], proven)
+	}
 	switch {
-	case p.unfinished != "" && (!p.generated || p.ofRoles && !slices.ContainsFunc(p.actions, proven)):
+	case p.unfinished != "" && (!p.generated || p.ofRoles && !tested):
 		o.Untested = p.unfinished
-	case !slices.ContainsFunc(p.actions, proven):
+	case !tested && p.ofRoles:
+		o.Untested = "ended before a change of roles was proven"
+	case !tested:
 		o.Untested = "ended before any of its actions was proven"
 	}
 	return o

@@ -38,6 +38,13 @@ func (p *player) holdIfStuck(ctx context.Context) error {
 	return nil
 }
 
+// changesMayHang reports whether the leader has left a request unanswered although the nodes that it concerns were
+// connected, and no fault has followed. The next one could cure that leader, whereas healing must make a change.
+func (p *player) changesMayHang() bool {
+	u := p.members.unanswered
+	return u.at >= p.lastChange && u.nodes != nil && len(nemesis.Without(u.nodes, p.majority()...)) == 0
+}
+
 func (p *player) requireWrite(ctx context.Context, _ selected) error {
 	test, err := p.testOfMajority()
 	if err != nil {
@@ -51,11 +58,10 @@ func (p *player) requireCatchUp(ctx context.Context, _ selected) error {
 	if err != nil {
 		return err
 	}
-	replicas := p.members.model.Voters()
-	if p.members.driver != nil && p.members.driver.LearnersKeepUp() {
-		replicas = p.members.model.Members()
+	if p.members.driver == nil {
+		return test.RequireProgress(ctx, test.Connected)
 	}
-	if err := test.RequireProgress(ctx, replicas); err != nil {
+	if err := p.members.driver.RequireCatchUp(ctx, test, p.members.model.Certain()); err != nil {
 		return err
 	}
 	p.checkListings(ctx)
@@ -77,7 +83,7 @@ func (p *player) requireRemoval(ctx context.Context, _ selected) error {
 	down := nemesis.Without(p.nodes, test.Connected...)
 	step, possible := m.model.Removal(down, kept)
 	if !possible {
-		return errors.New("no voter is absent, and there is no learner")
+		return errors.New("there is no partitioned voter, and no learner, that could be removed")
 	}
 	leader, err := p.connectedLeader()
 	if err != nil {

@@ -60,7 +60,7 @@ func (p *player) addSpare(ctx context.Context, s selected) error {
 		return p.Violation()
 	}
 	p.adoptNodes()
-	return m.driver.RequireCatchUp(ctx, spare+" had just been added, and all nodes were connected")
+	return m.driver.RequireAllCatchUp(ctx, spare+" had just been added, and all nodes were connected")
 }
 
 // adoptSpare records the start of a node that is no member. Clients may be waiting for it from now on.
@@ -102,7 +102,7 @@ func (p *player) move(ctx context.Context, s selected) error {
 	if err := errors.Join(err, p.restart(ctx, s)); err != nil {
 		return err
 	}
-	return p.members.driver.RequireCatchUp(ctx, member+" had returned at another address")
+	return p.members.driver.RequireAllCatchUp(ctx, member+" had returned at another address")
 }
 
 // canMove is no ability, because only a cluster whose nodes exist can tell.

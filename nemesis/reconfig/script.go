@@ -137,7 +137,7 @@ func (d *Driver) Heal(ctx context.Context) nemesis.Outcome {
 func (d *Driver) requireReturningLearners(ctx context.Context) {
 	r := d.r
 	returning := nemesis.Without(r.config.Learners, nemesis.Without(r.config.Learners, r.original...)...)
-	if len(returning) == 0 || !d.LearnersKeepUp() || r.mayStillChange() {
+	if len(returning) == 0 || !r.shared.learnersKeepUp.Load() || r.mayStillChange() {
 		return
 	}
 	test := liveness.Test{Scene: r.scene, Connected: r.config.Members(), Situation: "every node had returned"}

@@ -149,6 +149,58 @@ func TestAMemberThatCannotBePromotedAgainMustCatchUp(t *testing.T) {
 	}
 }
 
+// Catches a requirement that skips a demoted node because no learner has caught up yet.
+func TestTheFirstLearnerThatLagsAfterADemotionIsADoubt(t *testing.T) {
+	for defect, lags := range map[string]bool{"": false, learnersLag: true} {
+		synctest.Test(t, func(t *testing.T) {
+			healed := newRoleStore(t, 3, "joint", defect, 1).play("demote n2; require catch-up")
+			require.Equal(t, lags, healed.LaggingLearners != "")
+		})
+	}
+}
+
+func TestATransferThatIsNotSentTestsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		healed := newRoleStore(t, 3, "joint", "", 1).play("add spare learner as x; transfer to x")
+		require.Contains(t, healed.Untested, "could not transfer to n4")
+	})
+}
+
+func TestAFollowerIsAVoterIfPossible(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newRoleStore(t, 3, "joint", "", 1)
+		healed := s.play("start spare node; choose n2+n3 as named; pause follower")
+		require.NotEqual(t, []string{"n4"}, healed.Combination.Actions[1].Install.Targets)
+	})
+}
+
+// replay plays the given steps as a script that change-roles has generated.
+func (s *roleStore) replay(steps string) nemesis.Outcome {
+	fault, _ := catalogue.Find(player.ChangeRoles)
+	fault = catalogue.AsRecorded(fault, nemesis.Planned{Script: steps})
+	active, _ := fault.Install(s.t.Context(), s, s, rand.New(rand.NewPCG(1, 1)))
+	finish(s.t, active)
+	return active.Heal(s.t.Context())
+}
+
+func TestAPreparationAloneDoesNotTestChangeRoles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newRoleStore(t, 3, "joint", "", 1)
+		require.NotEmpty(t, s.replay("add spare learner; isolate follower; require write").Untested)
+		require.Empty(t, s.replay("add spare learner as x; promote x; require write").Untested)
+	})
+}
+
+func TestNoGeneratedStepCuresALeaderThatLeavesAChangeUnanswered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newRoleStore(t, 3, "joint", repeatBlocksChanges, 1)
+		healed := s.replay("add spare learner as x; promote x; promote x; demote x; require write; isolate leader; " +
+			"require write")
+		require.Zero(t, s.failovers)
+		require.True(t, healed.Combination.Unrestored)
+	})
+}
+
 func TestNoScriptOustsAMajorityOfTheVoters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newRoleStore(t, 3, "joint", "", 1)

@@ -73,31 +73,34 @@ func (d *Driver) Admit(ctx context.Context, s roles.Step) error {
 	return err
 }
 
-// RequireCatchUp requires that all members catch up. The first learner need not, since some systems send learners
-// nothing.
-func (d *Driver) RequireCatchUp(ctx context.Context, situation string) error {
+// RequireAllCatchUp is like RequireCatchUp for all members of a cluster without faults.
+func (d *Driver) RequireAllCatchUp(ctx context.Context, situation string) error {
 	r := d.r
 	test := liveness.Test{Scene: r.scene, Connected: r.config.Members(), Situation: situation,
 		Grace: liveness.ControlTime + cluster.TraitsOf(r.Cluster).Start}
-	if d.LearnersKeepUp() {
-		return test.RequireProgress(ctx, r.config.Members())
-	}
-	if err := test.RequireProgress(ctx, r.config.Voters); err != nil {
-		return err
-	}
-	if len(r.config.Learners) == 0 || r.shared.learnersLag.Load() {
-		return nil
-	}
-	return d.awaitFirstLearner(ctx, test)
+	return d.RequireCatchUp(ctx, test, r.config)
 }
 
-// LearnersKeepUp reports whether a learner of the cluster has ever caught up. All later ones then must.
-func (d *Driver) LearnersKeepUp() bool { return d.r.shared.learnersKeepUp.Load() }
+// RequireCatchUp requires a write, and that the connected members catch up. Some systems send learners nothing, so
+// until one has caught up, a learner that does not is only a doubt.
+func (d *Driver) RequireCatchUp(ctx context.Context, test liveness.Test, members membership.Config) error {
+	if d.r.shared.learnersKeepUp.Load() {
+		return test.RequireProgress(ctx, members.Members())
+	}
+	if err := test.RequireProgress(ctx, members.Voters); err != nil {
+		return err
+	}
+	learners := nemesis.Without(members.Learners, nemesis.Without(members.Learners, test.Connected...)...)
+	if len(learners) == 0 || d.r.shared.learnersLag.Load() {
+		return nil
+	}
+	return d.awaitFirstLearners(ctx, test, learners)
+}
 
-// awaitFirstLearner waits for the learners as long as for any member.
-func (d *Driver) awaitFirstLearner(ctx context.Context, test liveness.Test) error {
+// awaitFirstLearners waits for them as long as for any member.
+func (d *Driver) awaitFirstLearners(ctx context.Context, test liveness.Test, learners []string) error {
 	r := d.r
-	caughtUp := liveness.CaughtUp(ctx, r.scene, r.config.Voters, r.config.Learners)
+	caughtUp := liveness.CaughtUp(ctx, r.scene, test.Connected, learners)
 	deadline := r.scene.View.(liveness.Referee).LivenessDeadline(liveness.CatchUp, test.Grace)
 	if deadline == nil {
 		r.shared.learnersKeepUp.Store(liveness.Expect(ctx, r.scene, caughtUp) == nil)

@@ -14,7 +14,7 @@ type Selector []string
 // The terms that select nodes by role. None selects a node that its step has selected already.
 const (
 	Leader    = "leader"    // the current leader
-	Follower  = "follower"  // one other node, if possible one without a name
+	Follower  = "follower"  // one other node, if possible a voter without a name
 	Followers = "followers" // all nodes but the leader
 	Any       = "any"       // one node at random
 	Minority  = "minority"  // followers that vote, until the selection is the largest minority
@@ -106,6 +106,10 @@ func (r *Resolver) term(term string, free, selected []string) ([]string, error) 
 		leader, err := r.cluster.Leader()
 		return []string{leader}, err
 	case Follower:
+		voters, _ := r.cluster.Dispensable(nil)
+		if steady := except(free, except(free, voters)); len(except(steady, []string{r.cluster.LatestLeader()})) > 0 {
+			free = steady
+		}
 		return r.followers(free, 1)
 	case Followers:
 		return except(free, []string{r.cluster.LatestLeader()}), nil

@@ -121,6 +121,11 @@ func (m Model) Voters() []string { return m.having(voter) }
 // Members returns the nodes that certainly are members.
 func (m Model) Members() []string { return m.where(func(n node) bool { return n.now&absent == 0 }) }
 
+// Certain returns the Members. One that may have no vote counts as a learner.
+func (m Model) Certain() membership.Config {
+	return membership.Config{Voters: m.Voters(), Learners: without(m.Members(), m.Voters()...)}
+}
+
 // Strangers returns the nodes that certainly are no members.
 func (m Model) Strangers() []string { return m.having(absent) }
 

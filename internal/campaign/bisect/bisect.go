@@ -52,6 +52,7 @@ type Search struct {
 	best     Result
 	tallies  map[string]*tally
 	passed   []Candidate // one for each run of a single script that did not fail
+	former   []Candidate // those that were the best before
 	problems int         // runs in a row without a result
 }
 
@@ -133,6 +134,7 @@ type trial struct {
 // Find searches until no candidate is left or ctx is done. Even with an error, the result is the best so far.
 func (s *Search) Find(ctx context.Context) (Result, error) {
 	s.best, s.tallies, s.passed, s.problems = Result{}, map[string]*tally{}, nil, 0
+	s.former = nil
 	var running []*trial
 	var failure error
 	ended := make(chan *trial)
@@ -194,7 +196,7 @@ func (s *Search) runs(c Candidate) int {
 func (s *Search) next() (next Candidate, ok bool) {
 	candidates, limit := s.guesses(), s.Tries
 	if s.best.Reproduced {
-		candidates = s.reductions(s.best.Smallest)
+		candidates = append(s.reductions(s.best.Smallest), s.formerMerges()...)
 	} else if t := s.tally(candidates[0]); s.Jobs > 1 && t.running == 0 && t.finished < limit {
 		return candidates[0], true // a rare failure is more likely than a wrong suspect, so one job stays with it
 	}
@@ -300,6 +302,9 @@ func (s *Search) count(t *trial, cutShort bool) error {
 	switch best := &s.best; {
 	case o.Failed && (!best.Reproduced || s.better(t.Candidate, best.Smallest)):
 		discard = best.Dir
+		if best.Reproduced {
+			s.former = append(s.former, best.Smallest)
+		}
 		*best = Result{Reproduced: true, Smallest: t.Candidate, Failed: 1, Tries: counts.finished - counts.problems,
 			Exact: s.Exact, Rounds: o.Rounds, Slowest: o.After, Dir: o.Dir, Runs: best.Runs, Deviations: best.Deviations}
 		if len(s.Statements) > 0 {

@@ -33,6 +33,19 @@ func (s *Search) merges(c Candidate) (all []Candidate) {
 	return all
 }
 
+// formerMerges returns the scripts for the faults that the best candidate has simplified, unless that is a script. A
+// simpler fault may fail too seldom for its own script to be confirmed, which would leave no regression test.
+func (s *Search) formerMerges() (all []Candidate) {
+	best := s.best.Smallest
+	for _, c := range slices.Backward(s.former) {
+		if !best.isScript() && c.Size() == best.Size() && c.PowerLoss == best.PowerLoss {
+			c.simplified = best.simplified
+			all = append(all, s.merges(c)...)
+		}
+	}
+	return slices.DeleteFunc(all, func(c Candidate) bool { return !s.better(c, best) })
+}
+
 // playing returns the candidate that replaces the faults of c with a script.
 func (s *Search) playing(c Candidate, merged script.Script) Candidate {
 	origin := c.Faults[0]

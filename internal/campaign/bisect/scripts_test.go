@@ -80,6 +80,12 @@ func TestStepsReplaceASimpleFaultOnlyIfTheyFail(t *testing.T) {
 	}
 }
 
+func TestTheScriptOfAnEarlierFaultStandsInForASimplerOne(t *testing.T) {
+	s := scriptSearch([]nemesis.Planned{{ID: 1, Fault: "kill-all"}}, "kill-all|kill-leader|crash all")
+	s.Nodes = 3
+	require.Contains(t, scriptIn(t, find(t, s)), "crash all")
+}
+
 func TestAMergedScriptDoesWhatTheScheduleDid(t *testing.T) {
 	const second = time.Second
 	merged, ok := merge([]nemesis.Planned{

@@ -18,6 +18,8 @@ const (
 	IncidentRuntimeError IncidentKind = "runtime-error"
 	// IncidentDeadThread is like IncidentLogged for a thread that died of an uncaught error while its process went on.
 	IncidentDeadThread IncidentKind = "dead-thread"
+	// IncidentRefusedThread is like IncidentDeadThread for a refused connection, which a peer that is down explains.
+	IncidentRefusedThread IncidentKind = "refused-thread"
 	// IncidentUnreadableLog is a log that cannot be searched.
 	IncidentUnreadableLog IncidentKind = "unreadable-log"
 	// IncidentServed is a node's first response in the run, after an exit, or after a fault that targeted it was healed.

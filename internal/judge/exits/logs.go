@@ -161,7 +161,8 @@ func (l *Logs) Take(now time.Duration) (found []record.Incident) {
 			l.addReport(&m, file)
 			_ = file.Close()
 		}
-		if m.Kind == record.IncidentDeadThread {
+		if isThreadIncident(m.Kind) {
+			m.Kind = threadIncident(m.Log) // the error may have been written since the search
 			if m.Log = l.threadReport(m); m.Log != nil {
 				found = append(found, m.Incident)
 			}

@@ -29,6 +29,9 @@ var (
 		`connection ?(was |is )?(reset|refused|abort|closed|lost|timed)|(closed?|lost) (the )?connection|` +
 		`Socket\w*(Error|Exception)|socket\.\w+:|(host|network) ?(is )?unreachable|no route|ECONN|EPIPE|URLError|` +
 		`IncompleteRead|Interrupted(Error|Exception|IO)|Cancell?(ed|ation)(Error|Exception)|after (interpreter )?shutdown`)
+	// refusedConnection matches those of them that no client can cause by closing its connection: nothing listens at the
+	// address that the thread has called.
+	refusedConnection = regexp.MustCompile(`(?i)connection ?(was |is )?refused|ECONNREFUSED`)
 	// cutShort matches the errors that a lost connection causes, but a damaged file or a stuck lock does too.
 	cutShort = regexp.MustCompile(`(?i)connect|socket|timed? ?out|unreachable$|EOF(Error|Exception)|UnexpectedEof|` +
 		`JSONDecodeError|Interrupted|Cancell?ed|ClosedChannel|closed file|bad file descriptor|shut ?down`)
@@ -96,17 +99,33 @@ func isOrdinaryEnd(log []string) bool {
 		cutShort.MatchString(message) && usesNetwork.MatchString(trace) && !usesFile.MatchString(trace)
 }
 
+// threadIncident returns the kind of incident for a log that begins with the report of a dead thread, or "" if a
+// correct server may log that at any time.
+func threadIncident(log []string) record.IncidentKind {
+	if !isOrdinaryEnd(log) {
+		return record.IncidentDeadThread
+	}
+	if message, _ := threadError(log); refusedConnection.MatchString(message) {
+		return record.IncidentRefusedThread
+	}
+	return ""
+}
+
+func isThreadIncident(kind record.IncidentKind) bool {
+	return kind == record.IncidentDeadThread || kind == record.IncidentRefusedThread
+}
+
 // examineDeadThread holds m if a line reports that a thread has died. One search of a log yields one incident for each
 // error, up to maxMatches.
 func (l *Logs) examineDeadThread(m match, line string, file *os.File) {
 	if !beginsThreadReport(line) {
 		return
 	}
-	m.Kind = record.IncidentDeadThread
 	m.Log = []string{clip(line, l.patterns)}
 	l.addReport(&m, file)
 	message, _ := threadError(m.Log)
-	if isOrdinaryEnd(m.Log) {
+	m.Kind = threadIncident(m.Log)
+	if m.Kind == "" {
 		return
 	}
 	distinct := 0
@@ -129,11 +148,11 @@ func (l *Logs) examineDeadThread(m match, line string, file *os.File) {
 // threadReport returns the lines to record for a dead thread whose report is complete, or nil if it is no incident.
 func (l *Logs) threadReport(m match) []string {
 	message, at := threadError(m.Log)
-	if message == "" || isOrdinaryEnd(m.Log) {
+	if message == "" || threadIncident(m.Log) == "" {
 		return nil
 	}
 	end := threadReportEnd(m.Log, at)
-	counter := "threads of " + m.plainLog()
+	counter := string(m.Kind) + " in " + m.plainLog()
 	if l.reports[counter]++; l.reports[counter] <= maxReports {
 		return slices.Clone(m.Log[:end])
 	}
@@ -144,12 +163,15 @@ func (l *Logs) threadReport(m match) []string {
 func (j judge) deadThreads() (reasons []record.Reason, excused []record.Excuse) {
 	seen := map[string]bool{}
 	for _, i := range j.run.Incidents {
-		if i.Kind != record.IncidentDeadThread || len(i.Log) == 0 {
+		if !isThreadIncident(i.Kind) || len(i.Log) == 0 {
 			continue
 		}
 		message, _ := threadError(i.Log)
 		if requests.IsExpected(message, j.ExpectedErrors) || mentions(message, j.Patterns.Broken) || j.exitedAround(i) {
 			continue // the last two have rulings of their own
+		}
+		if i.Kind == record.IncidentRefusedThread && j.explainsRefusal(i) {
+			continue
 		}
 		if excuse, ok := j.run.Excuse(excuses.Symptom{Incident: i}); ok {
 			excused = append(excused, excuse)
@@ -166,6 +188,18 @@ func (j judge) deadThreads() (reasons []record.Reason, excused []record.Excuse) 
 			Waiver: fmt.Sprintf("add `expected_errors = [%q]` to the system file", constantPart(message))})
 	}
 	return record.Limit(reasons), excused
+}
+
+// explainsRefusal reports whether a peer may have been down when a thread died of a refused connection.
+func (j judge) explainsRefusal(i record.Incident) bool {
+	span := excuses.Symptom{Incident: i}.Span()
+	if len(i.Injecting) > 0 || !j.run.WhileServing(span) {
+		return true
+	}
+	if strings.Contains(i.Log[0], "Task exception") { // asyncio reports a task only when it is garbage collected
+		span.From = 0
+	}
+	return j.run.PeerMayBeDown(span)
 }
 
 // constantPart returns the longest part of an error that has no number, and so is likely to match its repetitions.

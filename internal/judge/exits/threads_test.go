@@ -1,14 +1,17 @@
 package exits
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/doubt"
 	"coup/checker/record"
+	"coup/history"
 )
 
 const (
@@ -60,6 +63,61 @@ func TestAThreadThatDiesIsADoubt(t *testing.T) {
 		part, _, _ := strings.Cut(quoted, `"]`)
 		require.Empty(t, Rules{ExpectedErrors: []string{part}}.Judge(record.Evidence{Incidents: found}).Reasons, log)
 	}
+}
+
+func TestARefusedConnectionNeedsACause(t *testing.T) {
+	const (
+		s       = time.Second
+		refusal = "ConnectionRefusedError: [Errno 111] Connection refused\n"
+		java    = "Exception in thread \"a\" java.net.ConnectException: Connection refused\n"
+		thread  = pythonDeath + refusal
+		task    = "Task exception was never retrieved\n" + pythonFrames + refusal
+	)
+	run := record.Evidence{
+		Timeline: record.Timeline{Load: 5 * s, End: 200 * s},
+		Ops:      []history.Op{{Outcome: history.OK, Invoke: 5 * s, Return: 7 * s}},
+		Faults: []record.Fault{{Name: "first-start", Begun: s, Cleared: 2 * s},
+			{Name: "kill", Begun: 20 * s, Cleared: 25 * s}},
+		Observations: []record.Observation{{Node: "n2", Error: "starting"}, {Node: "n2", Time: 4 * s},
+			{Node: "n2", Time: 60 * s, Error: "down"}, {Node: "n2", Time: 90 * s}},
+	}
+	for name, c := range map[string]struct {
+		log     string
+		at      time.Duration
+		doubted bool
+	}{
+		"before any fault":         {thread, 9 * s, true},
+		"a task before any fault":  {task, 9 * s, true},
+		"long after a fault":       {thread, 45 * s, true},
+		"in Java":                  {java, 9 * s, true},
+		"while peers start":        {thread, 3 * s, false},
+		"before the first success": {thread, 6 * s, false},
+		"during a fault":           {thread, 22 * s, false},
+		"soon after a fault":       {thread, 30 * s, false},
+		"a task after a fault":     {task, 45 * s, false},
+		"while a peer is down":     {thread, 80 * s, false},
+		"after the run":            {thread, 201 * s, false},
+		"a client that hangs up":   {pythonDeath + "BrokenPipeError: [Errno 32] Broken pipe\n", 9 * s, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := run
+			e.Incidents = matchesIn(t, OpenLogs(t.TempDir(), Patterns{}), c.log)
+			for i := range e.Incidents {
+				e.Incidents[i].Since, e.Incidents[i].At = c.at-s/2, c.at
+			}
+			reasons := Rules{}.Judge(e).Reasons
+			require.Equal(t, c.doubted, len(reasons) > 0, reasons)
+			require.Empty(t, Rules{ExpectedErrors: []string{"Connection refused"}}.Judge(e).Reasons)
+		})
+	}
+}
+
+func TestRefusedConnectionsHideNoOtherDeath(t *testing.T) {
+	var log strings.Builder
+	for port := range 2 * maxMatches {
+		fmt.Fprintf(&log, "%sConnectionRefusedError: port %d\n", pythonDeath, port)
+	}
+	require.Len(t, deadThreadsIn(t, log.String()+pythonDeath+"Gap: in the log\n"), 1)
 }
 
 func TestTheErrorOfADeadThreadSurvivesShortening(t *testing.T) {

@@ -13,7 +13,7 @@ var acceptable = []string{
 	StartingStatus, SlowFailover, Unproven, RefusedFault, HealedEarly, RefusedMaintenance, LostEffect, DroppedChange,
 	LaggingLearner, DamagedFiles, RefusedWrites, PermittedExit, ErrorBeforeExit, DeadThread, ParentRestarts,
 	MachineResources, ServedAgain, WrongClock, FailedProbe, StartProbe, UnseenSender, InternalError, RefusedKind,
-	FailedRejoin,
+	FailedRejoin, UncomparedReplicas,
 }
 
 // Acceptable reports whether a system may list a doubt as accepted.

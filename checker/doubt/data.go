@@ -8,7 +8,10 @@ var (
 		"The node may have been starting or joining.")
 	Unsettled = define("unsettled", "a final index below a committed one",
 		"The node reported it before the healed cluster had acknowledged a write.")
-	StillConverging = define("still-converging", "final reads that differ", "A failover or power loss was still going on.")
-	UnseenSyncs     = define("unseen-syncs", "any failure after a power loss",
+	UncomparedReplicas = define("uncompared-replicas", "the final comparison of hashes",
+		"The nodes reported no common index.")
+	StillConverging = define("still-converging", "final reads that differ",
+		"A failover or power loss was still going on.")
+	UnseenSyncs = define("unseen-syncs", "any failure after a power loss",
 		"The program may have called `sync` or `syncfs`, which coup could not follow on its machine.")
 )

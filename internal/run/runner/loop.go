@@ -105,6 +105,7 @@ type loop struct {
 	loaded       workload.Load // the generator of the workload
 	problems     []string      // harness errors
 	missed       []string      // the goals whose deadlines have passed
+	uncompared   []string      // the nodes whose hashes the last comparison has left out
 	unhealed     bool          // a membership change could not be undone
 	inconclusive []string      // failures during a machine stall, which prove nothing
 	starvation   starvationWatch
@@ -190,6 +191,7 @@ func (l *loop) found() (found []record.Reason) {
 		found = append(found, stalledFailure(text))
 	}
 	found = append(found, l.overrunFindings()...)
+	found = append(found, l.comparisonFindings()...)
 	add(record.Inconclusive, l.summary().Gaps...)
 	if s, ok := l.world.(Simulation); ok && s.Failure() != nil {
 		return append(found, s.Failure().reason())

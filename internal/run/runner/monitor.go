@@ -22,6 +22,7 @@ type monitor struct {
 	last      map[string]record.Observation
 	followed  map[string]time.Duration // when each node last reported not being leader (request time)
 	led       map[uint64]bool          // terms in which a leader was seen
+	hashed    map[string]bool          // nodes that have reported a hash
 	diverged  map[string]bool          // nodes that have been recorded with a hash that another node contradicts
 	reset     bool                     // treat every response of the next round as a change
 	committed uint64                   // the highest commit index that a node has reported
@@ -30,7 +31,7 @@ type monitor struct {
 
 func newMonitor() *monitor {
 	return &monitor{last: map[string]record.Observation{}, followed: map[string]time.Duration{},
-		led: map[uint64]bool{}, diverged: map[string]bool{}}
+		led: map[uint64]bool{}, hashed: map[string]bool{}, diverged: map[string]bool{}}
 }
 
 // saw records a round of status responses. It returns the responses that report a change, and the newly seen leaders in
@@ -46,6 +47,9 @@ func (m *monitor) saw(round []record.Observation) (news []record.Observation, le
 		m.last[o.Node], m.committed = o, max(m.committed, o.Commit)
 		if o.Error == "" && o.Role != "" && o.Role != roleLeader {
 			m.followed[o.Node] = o.Asked
+		}
+		if o.HashPosition() > 0 {
+			m.hashed[o.Node] = true
 		}
 		if known && !m.reset && !diverging && !o.Restored && same(before, o) {
 			continue

@@ -44,10 +44,14 @@ func TestHashesAreAwaitedAtACommonPosition(t *testing.T) {
 		round[0].State, round[1].State = "a", "b"
 		return round
 	}
-	require.True(t, new(comparison).take(roundAt(10, 5)), "without hashes there is nothing to wait for")
-	require.True(t, new(comparison).take(hashed(10, 10)))
-	var c comparison
-	require.False(t, c.take(hashed(10, 5)))
-	require.False(t, c.take(hashed(14, 11)))
-	require.True(t, c.take(hashed(18, 14)))
+	outsiders := func(rounds ...[]record.Observation) []string {
+		c := newComparison(rounds[0])
+		for _, round := range rounds {
+			c.take(round)
+		}
+		return c.outsiders([]string{"n1", "n2"})
+	}
+	require.Empty(t, outsiders(hashed(10, 10)))
+	require.Equal(t, []string{"n2"}, outsiders(hashed(10, 5), hashed(14, 11)))
+	require.Empty(t, outsiders(hashed(10, 5), hashed(14, 11), hashed(18, 14)))
 }

@@ -19,8 +19,9 @@ import (
 )
 
 // A dataLayout puts the files that an image's program would write to its container's own file system into volumes,
-// where they can lose power. No volume has content of the image, so no disk fault damages the program, and an upgrade
-// replaces it. Within that limit, a volume is as large as possible, because a file cannot be renamed out of it.
+// where they can lose power. No volume has a program of the image, so no disk fault damages it, and an upgrade replaces
+// it. A volume is as large as it can be without other files of the image, because a file cannot be renamed out of it.
+// If the data lies among such files, the daemon copies them into each new volume.
 type dataLayout struct {
 	// volumes holds the directories that become volumes, with their owners and modes, by absolute path.
 	volumes map[string]*tar.Header
@@ -39,6 +40,10 @@ var (
 	// systemDir matches the directories that belong to no application.
 	systemDir = regexp.MustCompile(`^/(|bin|boot|coup|dev|etc|home|lib\w*|media|mnt|opt|proc|root|run|sbin|srv|sys|tmp|` +
 		`usr(/local)?(/(lib|share|src|var))?|var(/(db|lib|local|opt|spool|tmp))?)$`)
+	// installed matches the directories in which packages keep their programs and settings.
+	installed = regexp.MustCompile(`^(/usr(/local)?)?/(s?bin|etc|lib\w*)/`)
+	// code matches the programs and libraries that need not be executable.
+	code = regexp.MustCompile(`\.(so(\.\d+)*|dll|[jw]ar|class|pyc?|[cm]?js|ts|node|wasm|rb|php|p[lm]|lua|sh|beam|exs?)$`)
 	// placeholder matches the files that only keep a directory in version control.
 	placeholder = regexp.MustCompile(`/\.(keep|gitkeep|gitignore)$`)
 	// temporary matches the paths of temporary files.
@@ -53,13 +58,19 @@ type containerView struct {
 	open    []string        // the regular files that its processes have open
 }
 
-// mayHoldData reports whether the container has created a path, and may need it for its data.
+// mayHoldData reports whether the container has created a path or works on it, and may need it for its data.
 func (v containerView) mayHoldData(file string) bool {
-	return v.added[file] && !stray.Incidental(file) && !stray.Incidental(file+"/") && !systemDir.MatchString(file) &&
-		!strings.HasPrefix(file, "/coup/")
+	return (v.added[file] || v.isSeed(file)) && !stray.Incidental(file) && !stray.Incidental(file+"/") &&
+		!systemDir.MatchString(file) && !strings.HasPrefix(file, "/coup/")
 }
 
-// dirsInUse returns the directories of the new files that the container keeps open.
+// isSeed reports whether a file of the image is one that the container has changed and keeps open.
+func (v containerView) isSeed(file string) bool {
+	added, differs := v.added[file]
+	return differs && !added && slices.Contains(v.open, file)
+}
+
+// dirsInUse returns the directories of the data files that the container keeps open.
 func (v containerView) dirsInUse() (dirs []string) {
 	for _, file := range v.open {
 		if v.mayHoldData(file) {
@@ -108,6 +119,26 @@ func (v containerView) isBare(dir string) bool {
 	}) == nil
 }
 
+// canCopy reports whether a volume may start with a copy of what the image has in a directory.
+func (v containerView) canCopy(dir string) bool {
+	if systemDir.MatchString(dir) || installed.MatchString(dir) {
+		return false
+	}
+	return filepath.WalkDir(v.root+dir, func(local string, entry fs.DirEntry, err error) error {
+		file := strings.TrimPrefix(local, v.root)
+		if v.added[file] || v.isSeed(file) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		info, err := entry.Info()
+		if err == nil && info.Mode().IsRegular() && (info.Mode()&0o111 != 0 || code.MatchString(file)) {
+			return fs.ErrExist
+		}
+		return err
+	}) == nil
+}
+
 // bareDirs returns the application's bare directories in the working directory, including new ones.
 func (v containerView) bareDirs() (dirs []string) {
 	for _, dir := range v.entries(v.workDir) {
@@ -138,13 +169,24 @@ func layoutOf(views []containerView, dataDirs func(containerView) []string) data
 	for _, redirect := range l.redirects {
 		delete(l.volumes, "/"+redirect.Name)
 	}
+	for dir := range l.volumes {
+		for above := path.Dir(dir); above != "/" && dir != l.workDir; above = path.Dir(above) {
+			if l.volumes[above] != nil {
+				delete(l.volumes, dir)
+			}
+		}
+	}
 	return l
 }
 
 // add extends the layout so that it covers a directory, if that is possible.
 func (l *dataLayout) add(v containerView, dir string) {
 	if dir == "/" || !v.isBare(dir) {
-		if dir == v.workDir {
+		// A replaced working directory only links to a seed, whose changes would stay outside the volume.
+		hasSeed := slices.ContainsFunc(v.entries(dir), v.isSeed)
+		if (dir != v.workDir || hasSeed) && v.canCopy(dir) {
+			l.volumes[dir] = v.header(dir, dir)
+		} else if dir == v.workDir {
 			l.replaceWorkDir(v)
 		}
 		return

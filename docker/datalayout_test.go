@@ -18,7 +18,7 @@ import (
 
 func TestWhichDirectoriesBecomeVolumes(t *testing.T) {
 	// Directories end in a slash. moved lists those that lead into a replaced working directory.
-	for name, c := range map[string]struct{ workDir, image, added, open, volumes, links, moved string }{
+	for name, c := range map[string]struct{ workDir, image, added, changed, open, volumes, links, moved string }{
 		"new directory": {workDir: "/", added: "/data/ /data/n1/ /data/n1/wal", open: "/data/n1/wal", volumes: "/data"},
 		"directory of the image": {workDir: "/", image: "/var/lib/db/wal/ /var/lib/db/archive/",
 			added: "/var/lib/db/wal/1", open: "/var/lib/db/wal/1", volumes: "/var/lib/db"},
@@ -34,6 +34,14 @@ func TestWhichDirectoriesBecomeVolumes(t *testing.T) {
 		"closed file":                        {workDir: "/", added: "/data/ /data/db /tmp/ /tmp/scratch", volumes: "/data"},
 		"no file yet":                        {workDir: "/app", image: "/app/", volumes: "/app"},
 		"a volume would contain the program": {workDir: "/", image: "/app/server", added: "/app/db", open: "/app/db"},
+		"data beside a setting": {workDir: "/", image: "/srv/kv/config.ini", added: "/srv/kv/db /srv/kv/wal/ /srv/kv/wal/1",
+			open: "/srv/kv/db /srv/kv/wal/1", volumes: "/srv/kv"},
+		"seed": {workDir: "/app", image: "/app/server /app/db/store", changed: "/app/db/store", open: "/app/db/store",
+			volumes: "/app/db"},
+		"seed in the working directory": {workDir: "/db", image: "/db/store", changed: "/db/store", open: "/db/store",
+			volumes: "/db"},
+		"a volume would contain a script": {workDir: "/", image: "/app/lib/kv.py", added: "/app/db", open: "/app/db"},
+		"settings of a package":           {workDir: "/", image: "/etc/kv/ini", added: "/etc/kv/db", open: "/etc/kv/db"},
 		"no data": {workDir: "/app", image: "/app/server", open: "/app/server /var/log/a",
 			added: "/var/ /var/log/ /var/log/a /app/server.pid /app/__pycache__/ /app/__pycache__/a.pyc"},
 	} {
@@ -43,6 +51,10 @@ func TestWhichDirectoriesBecomeVolumes(t *testing.T) {
 			if !strings.HasSuffix(file, "/") {
 				require.NoError(t, os.WriteFile(v.root+file, []byte("content"), 0o644))
 			}
+		}
+		_ = os.Chmod(v.root+"/app/server", 0o755) // not every image has it
+		for file := range strings.FieldsSeq(c.changed) {
+			v.added[file] = false
 		}
 		for file := range strings.FieldsSeq(c.added) {
 			v.added[filepath.Clean(file)] = true

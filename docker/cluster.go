@@ -289,6 +289,7 @@ func (n *node) process(ctx context.Context, l cluster.Launch) (p cluster.Process
 		p.Image, err = n.cluster.imageOf(ctx, cmp.Or(p.Program, l.Binary))
 	}
 	secret.AddEnvironment(p.Environment)
+	secret.AddCommand(p.Arguments...)
 	return p, err
 }
 

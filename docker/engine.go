@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/containerd/errdefs"
@@ -20,6 +21,7 @@ import (
 	"github.com/moby/moby/client"
 
 	"coup/internal/plaintext"
+	"coup/internal/secret"
 )
 
 // dial connects to the daemon that the docker command would use, and negotiates the newest API version that both sides
@@ -143,13 +145,15 @@ func gone(err error) bool {
 }
 
 // inspect returns the daemon's description of a container. Config, State and NetworkSettings are never nil, even if the
-// daemon omits them.
+// daemon omits them. The secrets in its variables and its command, including those of its image, become known.
 func inspect(ctx context.Context, c *client.Client, id string) (container.InspectResponse, error) {
 	answer, err := c.ContainerInspect(ctx, id, client.ContainerInspectOptions{})
 	found := answer.Container
 	if found.Config == nil {
 		found.Config = &container.Config{}
 	}
+	secret.AddEnvironment(found.Config.Env)
+	secret.AddCommand(slices.Concat(found.Config.Entrypoint, found.Config.Cmd)...)
 	if found.State == nil {
 		found.State = &container.State{}
 	}

@@ -194,6 +194,7 @@ func (n *node) Start(ctx context.Context, l cluster.Launch) error {
 		return err
 	}
 	secret.AddEnvironment(p.Environment)
+	secret.AddCommand(p.Arguments...)
 	if p.Program, err = filepath.Abs(cmp.Or(p.Program, l.Binary)); err != nil {
 		return err
 	}

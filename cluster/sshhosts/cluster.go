@@ -21,6 +21,7 @@ import (
 	"coup/cluster/packet"
 	"coup/cluster/pinned"
 	"coup/cluster/rpc"
+	"coup/internal/secret"
 )
 
 // hosts is a cluster with one node per machine.
@@ -149,6 +150,8 @@ func (n *node) Start(ctx context.Context, of cluster.Launch) error {
 		if p, err = of.Software.Process(of); err != nil {
 			return err
 		}
+		secret.AddEnvironment(p.Environment)
+		secret.AddCommand(p.Arguments...)
 		local := cmp.Or(p.Program, of.Binary)
 		p.Program, p.Arguments = n.cluster.program.Command(local, p.Arguments)
 		if needsLoader(p.Program) { // the machine runs its own installation

@@ -59,6 +59,7 @@ func Read(ctx context.Context, compile Compiler, dir, dockerfile, recipe string)
 		}
 		recipe = string(text)
 	}
+	addSecrets(recipe)
 	ignored, err := readIgnored(compile, dir, dockerfile)
 	if err != nil {
 		return nil, err

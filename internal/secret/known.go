@@ -1,8 +1,6 @@
 package secret
 
 import (
-	"crypto/sha256"
-	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -57,7 +55,7 @@ func change(edit func(*set)) {
 func Add(name, text string) { change(func(s *set) { s.add(name, text) }) }
 
 // AddEnvironment adds the secrets among variables of the form NAME=VALUE: the values of those that are named like a
-// secret, and the passwords in the URLs and connection strings of all.
+// secret, and the passwords in the URLs, connection strings and options of all.
 func AddEnvironment(variables []string) { change(func(s *set) { s.addEnvironment(variables) }) }
 
 // AddVariables is like [AddEnvironment] for values by name.
@@ -90,17 +88,20 @@ func AddDotEnv(dir string) {
 	AddEnvironment(variables)
 }
 
-// Export puts each password that arguments spell out into a variable of the environment, unless it has one. The
+// Export puts each secret that arguments spell out into a variable of the environment, unless it has one. The
 // processes that coup starts can then [Restore] the arguments.
 func Export(arguments []string) {
+	secrets := secretsOfCommand(arguments)
 	for _, argument := range arguments {
 		for _, at := range labeledPasswords(argument) {
-			if text := argument[at.from:at.to]; current().nameOf(text) == "" {
-				// One byte of the hash tells passwords apart, and is too little to confirm a guess.
-				name := fmt.Sprintf("COUP_%02X_PASSWORD", sha256.Sum256([]byte(text))[0])
-				Add(name, text)
-				_ = os.Setenv(name, text) // an argument has no NUL
-			}
+			secrets = append(secrets, argument[at.from:at.to])
+		}
+	}
+	for _, text := range secrets {
+		if current().nameOf(text) == "" {
+			name := variableFor(text)
+			Add(name, text)
+			_ = os.Setenv(name, text) // an argument has no NUL
 		}
 	}
 }
@@ -147,6 +148,8 @@ func isSecretName(name string) bool {
 	return secretEnding.MatchString(name) || m != nil && !property.MatchString(m[1])
 }
 
+func mayBeSecret(text string) bool { return !notSecret.MatchString(text) && !isFile(text) }
+
 // passwordsIn returns the passwords of the URLs and connection strings in the value of a variable.
 func passwordsIn(text string) (passwords []string) {
 	for _, at := range labeledPasswords(text) {
@@ -166,7 +169,7 @@ func passwordsIn(text string) (passwords []string) {
 func (s *set) addEnvironment(variables []string) {
 	for _, variable := range variables {
 		name, text, _ := strings.Cut(variable, "=")
-		if isSecretName(name) && !notSecret.MatchString(text) && !isFile(text) {
+		if isSecretName(name) && mayBeSecret(text) {
 			s.add(name, text)
 			if endsWith(name, "s") { // a list, whose members may be printed one by one
 				for member := range strings.SplitSeq(text, ",") {
@@ -177,6 +180,9 @@ func (s *set) addEnvironment(variables []string) {
 		for _, password := range passwordsIn(text) {
 			s.add("", password)
 			s.add("", percentDecoded(password))
+		}
+		for _, option := range secretsOfCommand([]string{text}) {
+			s.add("", option)
 		}
 	}
 }

@@ -5,6 +5,7 @@ package netns
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -43,5 +44,7 @@ func (c *local) unmountCopiesDir() {
 
 // protectProject returns the overlay for a node, which is identified as in copiesOf.
 func (c *local) protectProject(p cluster.Process, node, kept string) pid1.Overlay {
-	return tree.ProtectProject(p, c.copiesOf(node), append(sharedCaches(), c.temp, kept)...)
+	o := tree.ProtectProject(p, c.copiesOf(node), append(sharedCaches(), c.temp, kept)...)
+	o.Sockets = slices.DeleteFunc(o.Sockets, private.owns)
+	return o
 }

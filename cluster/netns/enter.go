@@ -16,6 +16,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/procwatch"
+	"coup/cluster/tree"
 )
 
 // Enter re-executes the current command line in new namespaces, with the same standard streams and terminal. It
@@ -101,6 +102,7 @@ func startInside(purpose string, prepare func(*exec.Cmd)) (*exec.Cmd, error) {
 			c.SysProcAttr.Cloneflags |= unix.CLONE_NEWIPC
 		}
 		prepare(c)
+		tree.PassServerSockets(c)
 		release := procwatch.Pass(c)
 		err := c.Start()
 		release()

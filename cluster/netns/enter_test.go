@@ -38,6 +38,8 @@ func act(role string) int {
 	switch role {
 	case "exit":
 		return 42
+	case "result":
+		return runUntilResult()
 	case "hangup":
 		if signal.Ignored(syscall.SIGHUP) {
 			return 42

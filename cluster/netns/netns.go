@@ -13,6 +13,7 @@ import (
 
 	"coup/cluster"
 	"coup/cluster/procwatch"
+	"coup/cluster/tree"
 	programs "coup/internal/process"
 )
 
@@ -54,6 +55,7 @@ func settle(purpose string) error {
 	if err != nil {
 		return err
 	}
+	tree.ServerSockets()     // it takes its variable out of the environment
 	programs.ForgetProxies() // no proxy is reachable from this network
 	_ = mountPrivateTmp()    // CheckApart reports a failure
 	// If mounting a new /proc is not permitted, the host's /proc is used; see package tree.

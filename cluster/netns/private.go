@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"coup/cluster"
+	"coup/cluster/tree"
 )
 
 const (
@@ -159,6 +160,8 @@ func (p *privateTmp) mirrorEntry(from, to string) error {
 			return err
 		}
 		return os.Symlink(target, to)
+	case slices.Contains(tree.ServerSockets(), from): // a node may need the name for its own socket
+		return nil
 	case info.IsDir():
 		if _, err := ownerOf(from); err == nil { // the files of another cluster
 			return nil

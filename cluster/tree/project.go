@@ -21,6 +21,7 @@ var parentSteps = regexp.MustCompile(`(\.\./)+`)
 
 // ProtectProject returns the overlay that gives a node its own version of the user's project, home directory and
 // other lasting files, and keeps it in store. writable lists the run's own directories, which may be inside them.
+// The overlay also covers the [ServerSockets].
 //
 // The project consists of this process's working directory and p.Project, with the repositories around them, the
 // parents that the node's settings name with "../", and the targets of the symbolic links in them.
@@ -32,6 +33,7 @@ func ProtectProject(p cluster.Process, store string, writable ...string) pid1.Ov
 			own = append(own, dir)
 		}
 	}
+	o.Sockets = slices.Clone(ServerSockets())
 	steps := parentSteps.FindAllString(strings.Join(settingsOf(p), "\n"), -1)
 	var paths, linked []string
 	for _, dir := range slices.Compact([]string{realPath("."), realPath(p.Project)}) {

@@ -70,7 +70,7 @@ type Mount struct {
 
 // Apply makes the node that Start creates from a command see the overlay.
 func (o Overlay) Apply(command *exec.Cmd) {
-	if len(o.Protected) > 0 {
+	if len(o.Protected) > 0 || len(o.Sockets) > 0 {
 		command.Env = append(command.Environ(), overlayVariable+"="+o.encode())
 	}
 }

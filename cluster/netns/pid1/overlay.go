@@ -22,6 +22,7 @@ import (
 type Overlay struct {
 	Protected []string // directories and files; one that is inside another is covered separately
 	Writable  []string // directories inside them that belong to the run
+	Sockets   []string // the Unix sockets of other servers, which refuse the node's connections
 	Store     string   // holds the node's changes from one start to the next
 	// Durable passes fsync on to the machine's disk. Each exit of the node then syncs the whole file system of Store.
 	Durable bool
@@ -72,8 +73,8 @@ func isBelow(path, dir string) bool { return strings.HasPrefix(path, dir+"/") }
 
 // encode avoids JSON, because each import delays the init function of this package.
 func (o Overlay) encode() string {
-	text := fmt.Sprintf("%q %t %d %d", o.Store, o.Durable, len(o.Protected), len(o.Writable))
-	for _, path := range slices.Concat(o.Protected, o.Writable) {
+	text := fmt.Sprintf("%q %t %d %d %d", o.Store, o.Durable, len(o.Protected), len(o.Writable), len(o.Sockets))
+	for _, path := range slices.Concat(o.Protected, o.Writable, o.Sockets) {
 		text += " " + strconv.Quote(path)
 	}
 	return text
@@ -81,13 +82,13 @@ func (o Overlay) encode() string {
 
 func decodeOverlay(text string) (o Overlay, err error) {
 	in := strings.NewReader(text)
-	var protected, writable int
-	_, err = fmt.Fscanf(in, "%q %t %d %d", &o.Store, &o.Durable, &protected, &writable)
-	paths := make([]string, protected+writable)
+	var protected, writable, sockets int
+	_, err = fmt.Fscanf(in, "%q %t %d %d %d", &o.Store, &o.Durable, &protected, &writable, &sockets)
+	paths := make([]string, protected+writable+sockets)
 	for i := 0; err == nil && i < len(paths); i++ {
 		_, err = fmt.Fscanf(in, " %q", &paths[i])
 	}
-	o.Protected, o.Writable = paths[:protected], paths[protected:]
+	o.Protected, o.Writable, o.Sockets = paths[:protected], paths[protected:][:writable], paths[protected+writable:]
 	return o, err
 }
 
@@ -106,6 +107,7 @@ func mountOverlay() error {
 		return fmt.Errorf("this machine does not let the user mount file systems in a user namespace; use root: %w", err)
 	}
 	here, _ := syscall.Getwd()
+	sockets := identify(o.Sockets)
 	m := mounter{Overlay: o, mounts: MountPoints()}
 	for _, path := range slices.Backward(slices.Sorted(slices.Values(o.Protected))) { // inner paths first
 		if isGone(path) {
@@ -115,10 +117,38 @@ func mountOverlay() error {
 			return fmt.Errorf("%s: %w", path, err)
 		}
 	}
+	if err := coverSockets(sockets); err != nil {
+		return err
+	}
 	if here == "" { // it has been removed
 		return nil
 	}
 	return os.Chdir(here) // this process is still in the directory below the mount
+}
+
+// identify returns the files at the paths that this process can reach.
+func identify(paths []string) map[string]os.FileInfo {
+	files := map[string]os.FileInfo{}
+	for _, path := range paths {
+		if info, err := os.Lstat(path); err == nil {
+			files[path] = info
+		}
+	}
+	return files
+}
+
+// coverSockets mounts a device over each socket that is still at its path. An overlay shows another file, which accepts
+// no connections, and which the node may replace with a socket of its own. A read-only mount is no protection.
+func coverSockets(sockets map[string]os.FileInfo) error {
+	for path, original := range sockets {
+		if now, err := os.Lstat(path); err != nil || !os.SameFile(now, original) {
+			continue
+		}
+		if err := bind(os.DevNull, path); err != nil && !isGone(path) {
+			return fmt.Errorf("%s: %w", path, err)
+		}
+	}
+	return nil
 }
 
 func isGone(path string) bool {

@@ -13,8 +13,10 @@ func (s *System) addSecrets() {
 	secret.Keep(s.QuorumLossExit)
 	secret.AddDotEnv(s.dir)
 	secret.AddVariables(s.Environment)
+	secret.AddCommand(s.Start...)
 	for _, service := range s.Service {
 		secret.AddVariables(service.Environment)
+		secret.AddCommand(service.Start...)
 	}
 	if s.Membership != nil {
 		secret.AddVariables(s.Membership.Environment)

@@ -386,7 +386,8 @@ func TestAddAndRemoveOnMachines(t *testing.T) {
 	require.ErrorContains(t, err, "name more with --hosts", "that of n2 is kept for it")
 	back, err := c.Add(t.Context(), "n2")
 	require.NoError(t, err)
-	require.Equal(t, cluster.Node{ID: "n2", Address: "10.98.0.12", ClientURL: back.ClientURL, Wiped: 1}, back)
+	require.Equal(t, cluster.Node{ID: "n2", Address: "10.98.0.12", ClientURL: back.ClientURL, Wiped: 1, Joins: true},
+		back)
 	require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 	require.NoError(t, c.Collect(t.Context(), true))
 	for _, id := range []string{"n3", "n4", "n5"} {

@@ -45,6 +45,11 @@ var bugs = []bug{
 		signatures: []string{"outage"},
 		active:     refusedVoters,
 	},
+	{
+		link:       "https://github.com/hashicorp/raft/issues/695",
+		signatures: []string{"term went back"},
+		active:     racingHeartbeats,
+	},
 }
 
 // lostSnapshots finds the starts at which a member of etcd had the index of a snapshot that it had installed, but an
@@ -200,6 +205,33 @@ func refusedVoters(logs []line) (found []record.Span) {
 		}
 	}
 	end()
+	return found
+}
+
+var (
+	electionEvent = regexp.MustCompile(`raft: (voting for self|election won): term=(\d+)`)
+	followed      = regexp.MustCompile(`raft: entering follower state: .* leader-id=(\S+)`)
+)
+
+// racingHeartbeats finds the moments at which a node of hashicorp/raft had just voted for itself, and then followed the
+// leader of an earlier term. Only a heartbeat that was accepted before that vote, and handled after it, does that.
+func racingHeartbeats(logs []line) (found []record.Span) {
+	campaigns, won := map[string]int{}, map[string]int{}
+	for _, l := range logs {
+		if event := electionEvent.FindStringSubmatch(l.text); event != nil {
+			term, _ := strconv.Atoi(event[2]) // it has only digits
+			campaigns[l.node] = term
+			if event[1] == "election won" {
+				won[l.node] = term
+			}
+		}
+		if leader := followed.FindStringSubmatch(l.text); leader != nil {
+			if term := won[leader[1]]; term > 0 && term < campaigns[l.node] {
+				found = append(found, record.Span{From: l.at, To: l.at})
+			}
+			delete(campaigns, l.node)
+		}
+	}
 	return found
 }
 

@@ -36,6 +36,10 @@ n3 [WARN]  raft: failed to get previous log: previous-index=2216 last-index=2521
 	reelection = `n1 [DEBUG] raft: lost leadership during transfer (expected)
 n1 [INFO]  raft: entering leader state
 `
+	lateHeartbeat = `n3 [INFO]  raft: election won: term=11 tally=3
+n4 [DEBUG] raft: voting for self: term=12 id=n4
+n4 [INFO]  raft: entering follower state: follower="Node at a:7 [Follower]" leader-address=b:7 leader-id=n3
+`
 	inTransfer = "n1 [DEBUG] raft: leadership transfer in progress\n"
 	abort      = ` [INFO]  raft: aborting pipeline replication: peer="{Voter n3 10.77.0.13:7000}"` + "\n"
 )
@@ -62,6 +66,7 @@ func store(t *testing.T, results, logs string, failures ...checker.Failure) {
 func TestAFailureNeedsTheSignatureAndTheMechanism(t *testing.T) {
 	lost := checker.Failure{Signature: "lost write", At: 64 * time.Second}
 	outage := checker.Failure{Signature: "outage", At: lost.At}
+	wentBack := checker.Failure{Signature: "term went back", At: lost.At}
 	mixed := checker.Failure{Signature: lost.Signature, Variants: []checker.Variant{{Signature: "vote changed"}}}
 	for name, c := range map[string]struct {
 		logs    string
@@ -86,6 +91,8 @@ func TestAFailureNeedsTheSignatureAndTheMechanism(t *testing.T) {
 		"refused voter":       {addition + strings.Repeat(refusal, 6), outage, true},
 		"refused learner":     {strings.Replace(addition, ":Voter", ":Nonvoter", 1) + strings.Repeat(refusal, 6), outage, false},
 		"elected anyway":      {addition + strings.Repeat(refusal+"n2 raft: entering leader state\n", 6), outage, false},
+		"late heartbeat":      {lateHeartbeat, wentBack, true},
+		"lost election":       {strings.Replace(lateHeartbeat, "term=11", "term=12", 1), wentBack, false},
 		"endless transfer":    {reelection + strings.Repeat(inTransfer, 6), outage, true},
 		"new transfer": {reelection + "n1 raft: starting leadership transfer\n" + strings.Repeat(inTransfer, 6), outage,
 			false},

@@ -16,6 +16,7 @@ import (
 // A breakage is an action on the clock or the disk of a node.
 type breakage struct {
 	*nemesis.ScriptAction
+	node      string // its target, which the proof writes again
 	part      cluster.Part
 	fault     nemesis.Installed
 	endProof  context.CancelFunc
@@ -93,7 +94,7 @@ func (p *player) slowSyncs(ctx context.Context, s selected) error {
 }
 
 func (p *player) checkBreakable(ctx context.Context, node string, part cluster.Part) error {
-	if slices.ContainsFunc(p.breakages, func(b *breakage) bool { return b.part == part && b.Install.Targets[0] == node }) {
+	if slices.ContainsFunc(p.breakages, func(b *breakage) bool { return b.part == part && b.node == node }) {
 		return errors.New("the " + string(part) + " of " + node + " has not been repaired")
 	}
 	if err := p.checkStrikable(ctx, []string{node}); err != nil || p.processes[node].resumed.Load() == 0 {
@@ -107,7 +108,7 @@ func (p *player) checkBreakable(ctx context.Context, node string, part cluster.P
 
 func (p *player) beginBreakage(name, node string, part cluster.Part, fault nemesis.Installed) *breakage {
 	p.disturb()
-	b := &breakage{ScriptAction: p.begin(name, node), part: part, fault: fault, endProof: func() {},
+	b := &breakage{ScriptAction: p.begin(name, node), node: node, part: part, fault: fault, endProof: func() {},
 		proofOver: make(chan struct{})}
 	p.breakages = append(p.breakages, b)
 	return b
@@ -116,8 +117,8 @@ func (p *player) beginBreakage(name, node string, part cluster.Part, fault nemes
 // repair ends the faults of the nodes' clocks and disks. If that fails, healing tries again.
 func (p *player) repair(ctx context.Context, s selected) error {
 	for _, b := range p.breakages {
-		if node := b.Install.Targets[0]; slices.Contains(s.nodes, node) {
-			p.disarm(node) // a repair starts a dead node, even one whose kill at a crash point is still being proven
+		if slices.Contains(s.nodes, b.node) {
+			p.disarm(b.node) // a repair starts a dead node, even one whose kill at a crash point is still being proven
 		}
 	}
 	if i := slices.IndexFunc(s.nodes, p.isHalted); i >= 0 {
@@ -134,7 +135,7 @@ func (p *player) healMachines(ctx context.Context, healed *nemesis.Outcome) erro
 
 func (p *player) repairNodes(ctx context.Context, nodes []string, healed *nemesis.Outcome) (failed error) {
 	p.breakages = slices.DeleteFunc(p.breakages, func(b *breakage) bool {
-		if !slices.Contains(nodes, b.Install.Targets[0]) {
+		if !slices.Contains(nodes, b.node) {
 			return false
 		}
 		b.endProof()

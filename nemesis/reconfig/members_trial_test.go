@@ -155,8 +155,10 @@ func TestATrialDetectsAFirstNodeThatFormsASecondCluster(t *testing.T) {
 				}
 				return s.list(ctx, at)
 			}
+			// Any one listing counts if it is linearizable, so there the node must also claim to lead, as a real one does.
+			c := wipingStore{memberStore: s, wipes: new(atomic.Int32), forms: style == "stops"}
 			var last reconfig.TrialStep
-			err := reconfig.TryMembership(t.Context(), s, s, true, func(step reconfig.TrialStep) { last = step })
+			err := reconfig.TryMembership(t.Context(), c, c, true, func(step reconfig.TrialStep) { last = step })
 			require.Contains(t, last.Detail, "formed a second cluster", style)
 			require.Contains(t, last.Remedy, "joins", style)
 			require.Error(t, err, "the run must not go on with two clusters")

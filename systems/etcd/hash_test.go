@@ -1,8 +1,10 @@
 package etcd
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -24,6 +26,11 @@ type hashedMember struct {
 }
 
 func (m *hashedMember) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body, _ := io.ReadAll(r.Body)
+	if bytes.Contains(body, []byte("count_only")) {
+		fmt.Fprintf(w, `{"header":{"revision":"%d"}}`, m.revision)
+		return
+	}
 	switch r.URL.Path {
 	case "/debug/vars":
 		fmt.Fprint(w, `{"raft.status":{"id":"cd","term":1,"raftState":"StateFollower"}}`)
@@ -35,7 +42,7 @@ func (m *hashedMember) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			Revision, Limit number
 			Serializable    bool
 		}
-		_ = json.NewDecoder(r.Body).Decode(&request)
+		_ = json.Unmarshal(body, &request)
 		m.read = append(m.read, uint64(request.Revision))
 		if !request.Serializable || uint64(request.Revision) < m.compacted {
 			w.WriteHeader(http.StatusBadRequest)
@@ -79,6 +86,15 @@ func TestMembersAreHashedAtCommonRevisions(t *testing.T) {
 	compacted := observe(800)
 	require.Empty(t, compacted.Error)
 	require.Zero(t, compacted.HashPosition())
+}
+
+// Catches a member that is never compared again after a request to remove it has failed.
+func TestAMemberThatWasToBeRemovedIsStillHashed(t *testing.T) {
+	removalSent.Store("cd", true)
+	defer removalSent.Delete("cd")
+	observe := new(hashedMember).observer(t, "n1")
+	observe(400)
+	require.EqualValues(t, 400, observe(400).HashPosition())
 }
 
 func TestMembersThatDifferUnderLoadAreReported(t *testing.T) {

@@ -55,6 +55,9 @@ func (c *connection) Observe(ctx context.Context, node cluster.Node) record.Obse
 	}
 	if _, leaving := removalSent.Load(raft.ID); leaving {
 		store.Index, store.Applied = number(raft.Commit), number(raft.Applied)
+		// The removal may have failed, and then the member must still be hashed. Any read has the current revision.
+		read := object{"key": []byte{0}, "count_only": true, "serializable": true}
+		_ = c.post(ctx, node.ClientURL, "/v3/kv/range", read, &store)
 	} else if err == nil {
 		err = c.post(ctx, node.ClientURL, "/v3/maintenance/status", struct{}{}, &store)
 	}

@@ -18,7 +18,7 @@ const socketsVariable = "COUP_SERVER_SOCKETS"
 var (
 	// listener matches a line of /proc/net/unix for a socket that accepts connections. The group is its path.
 	listener = regexp.MustCompile(`(?m)^\S+ \S+ \S+ 00010000 \S+ \S+ +\d+ ([^@\n].*)$`)
-	// systemService matches the sockets through which the C library resolves names, and that of the journal.
+	// systemService matches the sockets through which the C library resolves names, and the journal's.
 	systemService = regexp.MustCompile(`^(/var)?/(run|lib)/(\.?nscd(_socket)?|nslcd|sss|avahi-daemon|(samba/)?winbindd|` +
 		`systemd/(resolve|userdb|journal))(/|$)`)
 )

@@ -25,7 +25,7 @@ type memberChange struct {
 var changeNames = map[membership.Op]string{
 	membership.Remove: nemesis.RemoveMember, membership.Add: nemesis.AddVoter, membership.AddLearner: nemesis.AddLearner,
 	membership.Promote: nemesis.PromoteMember, membership.Demote: nemesis.DemoteMember,
-	roles.Replace: nemesis.ReplaceMember, membership.Move: nemesis.MoveMember,
+	roles.Replace: nemesis.ReplaceMember,
 }
 
 func evidenceOf(members membership.Config) *cluster.Members {

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"coup/cluster"
-	"coup/history/membership"
 	"coup/nemesis"
 	"coup/nemesis/internal/roles"
 	"coup/nemesis/liveness"
@@ -96,7 +95,7 @@ func (p *player) move(ctx context.Context, s selected) error {
 	if err := p.crash(ctx, s); err != nil {
 		return err
 	}
-	a := p.beginNamed(changeNames[membership.Move], member)
+	a := p.beginNamed(nemesis.MoveMember, member)
 	err := p.members.driver.Move(ctx, member)
 	p.prove(a, nemesis.Outcome{Members: evidenceOf(p.members.listed)}, err)
 	if err := errors.Join(err, p.restart(ctx, s)); err != nil {

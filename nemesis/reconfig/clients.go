@@ -196,7 +196,7 @@ func (a *adminClients) send(ctx context.Context, client int, node string, change
 			a.removeSent[c.member] = true
 		}
 	}
-	if result == membership.Unknown {
+	if result == membership.Unknown && changes[0].op != membership.Transfer {
 		a.notePending(changes)
 	}
 	if result == membership.OK && changes[0].op == membership.Remove {
@@ -231,10 +231,14 @@ func call(ctx context.Context, admin cluster.Reconfigurer, nodes []cluster.Node,
 		return admin.Promote(ctx, at, c.member)
 	case membership.Demote:
 		return admin.(cluster.Demoter).Demote(ctx, at, c.member)
+	case membership.Transfer:
+		return admin.(cluster.Transferrer).Transfer(ctx, at, c.member)
 	case membership.Move:
 		return admin.(cluster.Readdresser).Readdress(ctx, at, members[c.op][0])
-	default:
+	case membership.Remove:
 		return admin.Remove(ctx, at, c.member)
+	default:
+		return &cluster.RefusedError{Err: fmt.Errorf("there is no request %q", c.op)}
 	}
 }
 

@@ -65,9 +65,9 @@ func (t *trial) rejoinUnlessAlone(ctx context.Context) error {
 		if err := t.start(ctx, t.spare); err != nil {
 			return err
 		}
-		limit := max(nemesis.StartTime, cluster.TraitsOf(t.Cluster).Start)
-		t.watchSpare(ctx, limit, func(responds bool) bool { return responds })
-		t.started = true
+		// Some nodes report no status until they are members, and the run must not take that for an outage.
+		limit := max(farewellTime, cluster.TraitsOf(t.Cluster).Start)
+		t.started = t.watchSpare(ctx, limit, func(responds bool) bool { return responds })
 		t.watchSpare(ctx, farewellTime, func(bool) bool { return t.leadsItself(ctx) })
 		if t.leadsItself(ctx) && t.listsOnlyItself(ctx) {
 			return errSecondCluster

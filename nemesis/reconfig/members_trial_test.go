@@ -10,9 +10,11 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"coup/checker"
 	"coup/cluster"
 	"coup/nemesis"
 	"coup/nemesis/catalogue"
@@ -371,5 +373,40 @@ func TestMembersAreReconfiguredIfOnlyTheLeaderListsThem(t *testing.T) {
 		healed := installed.Heal(t.Context())
 		require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 		require.NoError(t, outcome.Membership.Append(healed.Membership).Check())
+	})
+}
+
+// Catches a transfer that is sent as another request.
+func TestATrialTransfersTheLeadership(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newRoleStore(t, 3, "joint", "", 1)
+		var steps []string
+		require.NoError(t, reconfig.TryMembership(t.Context(), s, s, true, func(step reconfig.TrialStep) {
+			require.Empty(t, step.Remedy, "%s: %s", step.Name, step.Detail)
+			steps = append(steps, step.Name)
+		}))
+		require.Contains(t, steps, "transfer-to-member")
+	})
+}
+
+// A silentStore has nodes that report no status until they are members.
+type silentStore struct{ *memberStore }
+
+func (s silentStore) Ask(ctx context.Context, node string) (nemesis.Standing, error) {
+	if !slices.Contains(s.voters(), node) {
+		return nemesis.Standing{}, errors.New("not a member")
+	}
+	return s.memberStore.Ask(ctx, node)
+}
+
+// Catches a wait for the wiped first node that lasts so long that the run reports its silence.
+func TestATrialSoonAddsAFirstNodeThatIsSilentUntilThen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := silentStore{newMemberStore(t, 3, "linearizable", "", 1)}
+		var previous, latest time.Time
+		require.NoError(t, reconfig.TryMembership(t.Context(), s, s, true, func(reconfig.TrialStep) {
+			previous, latest = latest, time.Now()
+		}))
+		require.Less(t, latest.Sub(previous), checker.MaxGap/2, "in virtual time")
 	})
 }

@@ -196,7 +196,7 @@ func TestNoGeneratedStepCuresALeaderThatLeavesAChangeUnanswered(t *testing.T) {
 		s := newRoleStore(t, 3, "joint", repeatBlocksChanges, 1)
 		healed := s.replay("add spare learner as x; promote x; promote x; demote x; require write; isolate leader; " +
 			"require write")
-		require.Zero(t, s.failovers)
+		require.NotContains(t, healed.Combination.Script, "isolate")
 		require.True(t, healed.Combination.Unrestored)
 	})
 }

@@ -35,7 +35,7 @@ func newComparison(round []record.Observation) comparison {
 	return c
 }
 
-// take joins the group of each node in a round with that of the nodes that were seen at the same position.
+// take merges the groups of nodes that were seen at the same position.
 func (c comparison) take(round []record.Observation) {
 	for _, o := range round {
 		position := o.HashPosition()
@@ -108,7 +108,7 @@ func (l *loop) comparisonFindings() []record.Reason {
 		return nil
 	}
 	return []record.Reason{{Verdict: record.Inconclusive, Checker: NameRun, Doubt: doubt.UncomparedReplicas,
-		Text: fmt.Sprintf("coup could not compare the state of %s with that of the other nodes: for %s at the end of the "+
+		Text: fmt.Sprintf("coup could not compare the state of %s with the other nodes: for %s at the end of the "+
 			"run, they reported no hash at a common index. Let the log rest while no client writes.",
 			strings.Join(l.uncompared, ", "), format.Short(comparisonBound))}}
 }

@@ -6,7 +6,7 @@ import (
 	"coup/history/membership"
 )
 
-// Rand is a source of random choices. Its method is that of math/rand/v2.
+// Rand is a source of random choices. The generators of math/rand/v2 implement it.
 type Rand interface{ IntN(n int) int }
 
 func pick[T any](rng Rand, from []T) (chosen T, ok bool) {
@@ -56,7 +56,7 @@ func (m Model) Next(rng Rand, c Choice) (Step, bool) {
 	return pick(rng, slices.DeleteFunc(valid, func(s Step) bool { return s.Op != op }))
 }
 
-// steps returns the steps that fit those of the given nodes whose role is certain.
+// steps returns the steps that fit the given nodes. It skips a node whose role is uncertain.
 func (m Model) steps(ids []string) (all []Step) {
 	fitting := map[roleSet][]membership.Op{
 		absent:  {membership.Add, membership.AddLearner},

@@ -135,7 +135,7 @@ func (m Model) Steady() []string { return m.where(func(n node) bool { return n.e
 // Ousted returns the nodes that may have lost their vote at some time.
 func (m Model) Ousted() []string { return m.where(func(n node) bool { return n.ousted }) }
 
-// MayVote reports whether a node is a voter of any configuration that may be in force.
+// MayVote reports whether a node is a voter of any configuration that may be active.
 func (m Model) MayVote(id string) bool { return m.nodes[id].ever&voter != 0 }
 
 // MayServe reports whether the nodes other than down are a majority in the best case.
@@ -152,7 +152,7 @@ func (m Model) MayServe(down ...string) bool {
 	return balance > 0
 }
 
-// Tolerates reports whether the nodes other than down are a majority of every configuration that may be in force.
+// Tolerates reports whether the nodes other than down are a majority of every configuration that may be active.
 func (m Model) Tolerates(down ...string) bool { return m.balance(down) > 0 }
 
 // Margin returns how many more of the steady voters the cluster tolerates to be down. It may be negative.

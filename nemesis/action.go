@@ -76,6 +76,9 @@ func (e Event) Actions() []ScriptAction {
 // PartActions is like Actions for [Outcome.Parts].
 func (e Event) PartActions() []ScriptAction { return e.completed(e.Parts) }
 
+// AllActions returns the actions that a heal event records, whether or not its script is built in.
+func (e Event) AllActions() []ScriptAction { return slices.Concat(e.Actions(), e.PartActions()) }
+
 func (e Event) completed(actions []ScriptAction) []ScriptAction {
 	all := slices.Clone(actions)
 	for i := range all {

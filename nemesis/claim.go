@@ -22,7 +22,7 @@ const (
 	// start the process, and no other fault will.
 	TheProcess ResourceKind = "process"
 	// TheMembership is a node's membership. Holding it keeps other faults from removing the node, so that the node
-	// keeps receiving writes.
+	// keeps receiving writes. Without a node, it is the list of members.
 	TheMembership ResourceKind = "membership"
 	// TheLinks covers all network links between nodes.
 	TheLinks ResourceKind = "links"

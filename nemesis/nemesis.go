@@ -103,7 +103,7 @@ type Outcome struct {
 	Sprung  *Sprung          `json:"sprung,omitempty"` // the event at which the fault was injected
 	// Joint is set on healing to the statistics of concurrent joint-consensus changes.
 	Joint *JointChanges `json:"joint,omitempty"`
-	// Membership holds the requests of concurrent-reconfig. On healing, it holds those made after the injection.
+	// Membership holds the fault's membership requests. On healing, it holds those that the injection has not reported.
 	Membership *membership.History `json:"membership,omitempty"`
 	// Quorum shows that a membership change affected the quorum. It is nil if that was not observed.
 	Quorum *QuorumProof `json:"quorum,omitempty"`

@@ -40,6 +40,10 @@ const (
 	FallingBehind
 	// LeadersChanged gives all nodes that now report being the leader. More than one may mean a split brain.
 	LeadersChanged
+	// LightBegan asks all clients, including the readers, to divide their rate by up to lightFactor, so that a cluster
+	// costs little. LightEnded and Recovered restore the usual rate. Only the register load has light phases.
+	LightBegan
+	LightEnded
 )
 
 // burstFactor is the rate of a load during a burst, as a multiple of Options.Rate.
@@ -47,6 +51,9 @@ const burstFactor = 4
 
 // lullFactor is the ratio of Options.Rate to the rate of a load during a lull.
 const lullFactor = 4
+
+// lightFactor is the same ratio for a light phase.
+const lightFactor = 8
 
 // Listener is a Load that adapts to events in the cluster. It is called from the goroutine that calls Next.
 type Listener interface {

@@ -22,6 +22,7 @@ type pace struct {
 	rare      []func() (Op, bool) // each returns an operation of a rare class, if it can
 	burst     bool                // see BurstBegan
 	lull      bool                // see LullBegan
+	light     bool                // see LightBegan
 	focus     string              // the node that gets all operations, if any; see FocusBegan
 	recovered bool                // all faults are healed, and no more will be injected
 	turns     int                 // operations since then
@@ -82,7 +83,7 @@ func (p *pace) turn(now time.Duration, generate func(process int) Op) Next {
 		slack = burstSlack
 	}
 	// Catch up after a late call, but not after a long stall, which would cause a burst.
-	p.next = max(p.next, now-max(interval, slack)) + time.Duration(p.random.Int64N(int64(2*interval)))
+	p.next = max(p.next, now-max(interval, slack)) + p.gap(interval)
 	var op Op
 	if p.options.Varied {
 		op = p.classified(process, generate)
@@ -93,6 +94,25 @@ func (p *pace) turn(now time.Duration, generate func(process int) Op) Next {
 	return Next{Kind: Invoke, Op: op}
 }
 
+const (
+	// meanBatch is the mean number of operations that are sent at once in a light phase. They would otherwise never
+	// overlap, and a batch wakes each process only once.
+	meanBatch = 3
+	// longestLightInterval bounds the slowdown of a light phase, because proofs and time limits need some operations.
+	longestLightInterval = 100 * time.Millisecond
+)
+
+// gap returns a random time until the next operation. Its mean is interval, except in a light phase.
+func (p *pace) gap(interval time.Duration) time.Duration {
+	if p.light && p.random.IntN(meanBatch) > 0 {
+		return 0
+	}
+	if p.light {
+		interval = meanBatch * min(interval*lightFactor, max(interval, longestLightInterval))
+	}
+	return time.Duration(p.random.Int64N(int64(2 * interval)))
+}
+
 // interval returns the mean time between two operations.
 func (p *pace) interval() time.Duration {
 	usual := time.Duration(float64(time.Second) / p.options.Rate)
@@ -100,7 +120,7 @@ func (p *pace) interval() time.Duration {
 	switch {
 	case p.burst:
 		return full / burstFactor
-	case p.lull:
+	case p.lull && !p.light:
 		return usual * lullFactor
 	case p.focus != "":
 		return full

@@ -228,7 +228,15 @@ func (g *readers) freeze(now time.Duration) {
 
 // stallsAt returns the time at which the cluster counts as stalled, unless a write is acknowledged before then.
 func (g *readers) stallsAt() time.Duration {
-	return g.lastChange + max(stallTicks*g.tick, 8*g.usualGap)
+	return g.lastChange + max(g.ticks(stallTicks), 8*g.usualGap)
+}
+
+// ticks returns the length of n ticks, which are longer in a light phase.
+func (g *readers) ticks(n time.Duration) time.Duration {
+	if g.base.light {
+		n *= lightFactor
+	}
+	return n * g.tick
 }
 
 // Next implements Generator.
@@ -293,22 +301,22 @@ func (g *readers) due(now time.Duration, s *nodeState, free int) time.Duration {
 		return Never
 	}
 	if s.open == 0 {
-		return s.last + ticks*g.tick
+		return s.last + g.ticks(ticks)
 	}
 	if free <= reservedSlots {
 		return Never
 	}
 	if s.serving && len(s.audit) > 0 && !g.stalled { // the next fault must not come before a slow node's audit is done
-		return s.last + ticks*g.tick
+		return s.last + g.ticks(ticks)
 	}
-	return s.last + max(blockedTime, ticks*g.tick)
+	return s.last + max(blockedTime, g.ticks(ticks))
 }
 
 // choose returns the next operation at a node, or a background read if node is empty. The probe has no node if there is
 // nothing to do.
 func (g *readers) choose(now time.Duration, node string) (Op, probe) {
 	if node == "" {
-		g.background = now + backgroundTicks*g.tick
+		g.background = now + g.ticks(backgroundTicks)
 		node = g.nodes[g.random.IntN(len(g.nodes))]
 		if g.node(node).open > 0 {
 			return Op{}, probe{}

@@ -271,8 +271,14 @@ func (g *Registers) Notify(now time.Duration, n Notice) {
 	switch n.Kind {
 	case BurstBegan, BurstEnded:
 		g.burst = n.Kind == BurstBegan
-	case LullBegan, LullEnded, Recovered:
+	case LullBegan, LullEnded:
 		g.lull = n.Kind == LullBegan
+	case LightBegan, LightEnded:
+		g.light = n.Kind == LightBegan
+		g.next = min(g.next, now) // a burst may be over before a gap between two batches is
+	case Recovered:
+		g.lull = false
+		g.light = false
 	}
 	g.servers.closed = g.servers.closed || n.Kind == FaultInjected || n.Kind == Recovered
 }

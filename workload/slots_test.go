@@ -98,6 +98,52 @@ func TestABurstGoesOnWhileANodeDoesNotRespond(t *testing.T) {
 	require.Positive(t, waiting)
 }
 
+// Catches readers that ignore a light phase, and operations that never overlap in one.
+func TestALightPhaseSlowsAllClientsAndBatchesTheirOperations(t *testing.T) {
+	const length = 100 * time.Second
+	send := func(kind NoticeKind) (operations, simultaneous int) {
+		g := registerWorkload.Load(Options{Nodes: []string{"n1", "n2", "n3"}, Concurrency: 10, Readers: 6, Rate: 200,
+			Until: length})
+		g.(Listener).Notify(0, Notice{Kind: kind})
+		g.(Listener).Notify(0, Notice{Kind: FaultInjected, Nodes: []string{"n1", "n2", "n3"}})
+		for now, previous := time.Duration(0), Never; now < length; {
+			next := g.Next(now)
+			if next.Kind != Invoke {
+				now = next.At
+				continue
+			}
+			if operations++; now == previous {
+				simultaneous++
+			}
+			previous = now
+			g.Completed(history.Event{Process: next.Op.Process, Type: history.OK, F: next.Op.F, Key: next.Op.Key, Time: now})
+		}
+		return operations, simultaneous
+	}
+	usual, _ := send(LightEnded)
+	light, batched := send(LightBegan)
+	require.InEpsilon(t, usual/lightFactor, light, 0.1)
+	require.Greater(t, batched, light/3)
+}
+
+// Catches a slow system whose light phase sends too little for a proof, and a burst that waits for the next batch.
+func TestALightPhaseKeepsTenOperationsASecondAndEndsAtOnce(t *testing.T) {
+	for rate, want := range map[float64]float64{200: 25, 40: 10, 5: 5} {
+		g := NewRegisters(Options{Nodes: []string{"n1"}, Concurrency: 1, Rate: rate, Until: Never})
+		g.Notify(0, Notice{Kind: LightBegan})
+		const gaps = 10_000
+		var total time.Duration
+		for range gaps {
+			total += g.gap(g.interval())
+		}
+		require.InEpsilon(t, want, gaps/total.Seconds(), 0.1)
+
+		g.next = time.Second
+		g.Notify(time.Millisecond, Notice{Kind: LightEnded})
+		require.Equal(t, Invoke, g.Next(time.Millisecond).Kind)
+	}
+}
+
 func TestALightLoadHasItsFullRateWhileAFaultAsksForLoad(t *testing.T) {
 	rate := func(change func(*pace)) float64 {
 		p := newPace(Options{Nodes: []string{"n1"}, Concurrency: 1, Rate: 40, FullRate: 200}, "test")

@@ -47,7 +47,7 @@ func (c *Cluster[H]) add(ctx context.Context, name string, begins cluster.Beginn
 	return c.view(n), nil
 }
 
-// join starts a node once its links work and, if the system requires it, once it has been added as a member.
+// join starts a node once its links work and, if the system requires it, once its peers list it as a member.
 func (c *Cluster[H]) join(ctx context.Context, n *Node[H], begins cluster.Beginning) error {
 	n.busy.acquire()
 	defer n.busy.release()
@@ -60,7 +60,7 @@ func (c *Cluster[H]) join(ctx context.Context, n *Node[H], begins cluster.Beginn
 		return err
 	}
 	if err := cluster.Admit(ctx, c.Options.Software, present, newcomer); err != nil {
-		return fmt.Errorf("make it a member: %w", err)
+		return err
 	}
 	return n.Host.Start(ctx, c.launchOf(n))
 }

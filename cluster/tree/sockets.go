@@ -54,12 +54,12 @@ func listServerSockets() (paths []string) {
 }
 
 // placesOf returns the paths that the name of a socket may stand for. The kernel does not say to which directory a
-// relative one refers.
+// relative one refers, and each thread may have its own.
 func placesOf(name string) (paths []string) {
 	if filepath.IsAbs(name) {
 		return []string{name}
 	}
-	links, _ := filepath.Glob("/proc/[0-9]*/cwd") // the pattern is valid
+	links, _ := filepath.Glob("/proc/[0-9]*/task/*/cwd") // the pattern is valid
 	for _, link := range links {
 		if dir, err := os.Readlink(link); err == nil {
 			paths = append(paths, filepath.Join(dir, name))

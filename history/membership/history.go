@@ -154,7 +154,7 @@ type Failure struct {
 	// It ended between Healing and Healed. Both are 0 if that was not recorded.
 	Healing time.Duration `json:"healing,omitempty"`
 	Healed  time.Duration `json:"healed,omitempty"`
-	Cut     Cut           `json:"cut,omitzero"` // zero if there was none
+	Cut     Cut           `json:"cut,omitzero"` // only in the records of earlier releases
 }
 
 // A Cut is a partition that kept changes from committing until a leader failed. Its links were not probed.

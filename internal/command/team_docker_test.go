@@ -31,17 +31,24 @@ func TestAdditionalClustersInDocker(t *testing.T) {
 	put(t, filepath.Join(work, "coup.toml"), fmt.Sprintf(`
 start = [%[1]q, "lives", "{data}", ":{port}"]
 client = [%[1]q, "client"]`, program))
-	command := exec.Command("coup-with-idle-cpus", "run", "--json", "--env", "docker", "--nodes", "1", "--rate", "50",
-		"--concurrency", "3", "--duration", "22s", "--faults", "default,-disk,-clock", "--lose-unsynced=false", "--seed", "1")
-	var messages strings.Builder
-	command.Dir = work
-	command.Stderr = &messages
-	out, _ = command.Output()
-	if strings.Contains(strings.Join(strings.Fields(messages.String()), " "), "does not run on this machine") {
-		t.Skip(messages.String())
-	}
 	var result runResult
-	require.NoError(t, json.Unmarshal(out, &result), messages.String())
-	require.Equal(t, record.Pass, result.Report.Verdict, messages.String())
+	var messages strings.Builder
+	// A run adds no cluster unless it lasts four times as long as containers take to start, which a busy daemon delays.
+	for _, duration := range []string{"22s", "2m"} {
+		command := exec.Command("coup-with-idle-cpus", "run", "--json", "--env", "docker", "--nodes", "1", "--rate", "50",
+			"--concurrency", "3", "--duration", duration, "--faults", "default,-disk,-clock", "--lose-unsynced=false",
+			"--seed", "1")
+		command.Dir = work
+		command.Stderr = &messages
+		out, _ = command.Output()
+		if strings.Contains(strings.Join(strings.Fields(messages.String()), " "), "does not run on this machine") {
+			t.Skip(messages.String())
+		}
+		require.NoError(t, json.Unmarshal(out, &result), messages.String())
+		require.Equal(t, record.Pass, result.Report.Verdict, messages.String())
+		if len(result.Clusters) > 1 {
+			return
+		}
+	}
 	require.Greater(t, len(result.Clusters), 1, messages.String())
 }

@@ -26,15 +26,13 @@ func mayFollow(r record.Reason, since time.Duration) bool {
 
 // doubtUnseenSyncs makes failures inconclusive if they follow a power loss that may have discarded synced data.
 func doubtUnseenSyncs(events []nemesis.Event, report *checker.Report) {
-	for _, e := range events {
-		for _, process := range e.Processes {
-			if process.Lost != nil && process.Lost.UnseenSyncs {
-				castDoubt(report, func(r record.Reason) bool { return mayFollow(r, e.Start) }, doubt.UnseenSyncs,
-					"The program may have called sync(2) or syncfs(2), which coup cannot follow here. Repeat the run with "+
-						"--env netns on amd64 or arm64, as root on the Docker host without --disk-helper, or with "+
-						"--lose-unsynced=false.")
-				return
-			}
+	for _, loss := range powerLosses(events) {
+		if loss.UnseenSyncs {
+			castDoubt(report, func(r record.Reason) bool { return mayFollow(r, loss.at) }, doubt.UnseenSyncs,
+				"The program may have called sync(2) or syncfs(2), which coup cannot follow here. Repeat the run with "+
+					"--env netns on amd64 or arm64, as root on the Docker host without --disk-helper, or with "+
+					"--lose-unsynced=false.")
+			return
 		}
 	}
 }

@@ -37,6 +37,17 @@ func TestUnseenSyncsPutOnlyLaterFailuresInDoubt(t *testing.T) {
 	require.Equal(t, record.Violation, verdictAfter(kill(false), lostWrite(9, 12)))
 }
 
+func TestUnseenSyncsCountForTheKillsOfAScript(t *testing.T) {
+	lost := map[string]cluster.ProcessState{"n1": {Lost: &cluster.LostData{Appended: 9, UnseenSyncs: true}}}
+	kills := []nemesis.ScriptAction{{Install: nemesis.Event{Start: 10 * time.Second, Processes: lost}}}
+	for _, healed := range []nemesis.Outcome{{Parts: kills}, {Combination: &nemesis.Combination{Actions: kills}}} {
+		heal := nemesis.Event{Phase: nemesis.Heal, Start: 20 * time.Second, Outcome: healed}
+		cast := func(r *checker.Report) { doubtUnseenSyncs([]nemesis.Event{heal}, r) }
+		require.Equal(t, record.Inconclusive, verdictAfter(cast, lostWrite(9, 12)))
+		require.Equal(t, record.Violation, verdictAfter(cast, lostWrite(5, 6)))
+	}
+}
+
 func TestARivalPrimaryPutsOnlyItsPeriodInDoubt(t *testing.T) {
 	observations := []record.Observation{{Node: "n1", Server: "a"},
 		{Node: "n1", Server: "a", Rival: "b", Asked: 20 * time.Second, Time: 20 * time.Second},

@@ -1,11 +1,14 @@
 package judge
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
+	"time"
 
 	"coup/checker"
 	"coup/checker/record"
+	"coup/cluster"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
 )
@@ -36,16 +39,39 @@ func noteStrictDisks(r rundir.Record, report *checker.Report) {
 }
 
 func strictDiskNotes(events []nemesis.Event, posix bool) []string {
-	for _, e := range events {
-		for _, process := range e.Processes {
-			switch {
-			case process.Lost == nil:
-			case posix:
-				return []string{notePOSIX}
-			case process.Lost.TornPages > 0:
-				return []string{noteTornPage}
-			}
+	for _, loss := range powerLosses(events) {
+		switch {
+		case posix:
+			return []string{notePOSIX}
+		case loss.TornPages > 0:
+			return []string{noteTornPage}
 		}
 	}
 	return nil
+}
+
+// A powerLoss is what one node has lost, at or after some time.
+type powerLoss struct {
+	*cluster.LostData
+	at time.Duration
+}
+
+// powerLosses returns the power losses of all faults and of their actions, the earliest first.
+func powerLosses(events []nemesis.Event) (losses []powerLoss) {
+	add := func(e nemesis.Event) {
+		for _, process := range e.Processes {
+			if process.Lost != nil {
+				losses = append(losses, powerLoss{process.Lost, e.Start})
+			}
+		}
+	}
+	for _, e := range events {
+		add(e)
+		for _, a := range e.AllActions() {
+			add(a.Install)
+			add(a.Heal)
+		}
+	}
+	slices.SortStableFunc(losses, func(a, b powerLoss) int { return cmp.Compare(a.at, b.at) })
+	return losses
 }

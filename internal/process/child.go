@@ -28,8 +28,11 @@ type Child struct {
 	Grace time.Duration
 	// Signal, if not nil, replaces the interrupt.
 	Signal os.Signal
-	// Background lowers the CPU priority of the child and of the processes that it starts, except on Windows.
+	// Background lowers the CPU priority of the child and of the processes that it starts, except on Windows. On
+	// Linux, their timers may also be a millisecond late.
 	Background bool
+	// Standalone makes a coup behave as if a user had started it. It may then add clusters, and keeps its own record.
+	Standalone bool
 	// Stdout and Stderr, if not nil, get the child's output as it is written, in place of the fields of Result.
 	Stdout, Stderr io.Writer
 }
@@ -66,7 +69,9 @@ func (c Child) Run(stopCtx, killCtx context.Context) (Result, error) {
 	var stderr Tail
 	child := exec.CommandContext(killCtx, c.Program, c.Arguments...)
 	child.Env, child.Stdout, child.Stderr = append(os.Environ(), c.Environment...), &stdout, &stderr
-	child.Env = append(child.Env, ChildVariable+"=1")
+	if !c.Standalone {
+		child.Env = append(child.Env, ChildVariable+"=1")
+	}
 	if c.Stdout != nil {
 		child.Stdout = c.Stdout
 	}
@@ -84,6 +89,9 @@ func (c Child) Run(stopCtx, killCtx context.Context) (Result, error) {
 	endWithParent(child.SysProcAttr)
 	runtime.LockOSThread() // the parent-death signal is tied to the thread that starts the child
 	defer runtime.UnlockOSThread()
+	if c.Background {
+		defer relaxTimers()()
+	}
 	start := time.Now()
 	if err := child.Start(); err != nil {
 		return Result{ExitCode: -1}, err

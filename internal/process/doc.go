@@ -8,7 +8,7 @@ import "time"
 // when the run's own command names a binary that is about to be deleted.
 const RepeatVariable = "COUP_REPEAT"
 
-// ChildVariable is set in the environment of every [Child].
+// ChildVariable is set in the environment of a [Child], unless it is standalone.
 const ChildVariable = "COUP_CHILD"
 
 // SecondInterrupt is the minimum time between two signals that count as separate presses of Ctrl-C. A signal to a

@@ -14,5 +14,8 @@ func LimitMemory(*os.Process, uint64) {}
 // LimitTime does nothing on this system.
 func LimitTime(*os.Process, time.Duration) {}
 
+// relaxTimers does nothing on this system.
+func relaxTimers() (restore func()) { return func() {} }
+
 // endWithParent does nothing on this system.
 func endWithParent(*syscall.SysProcAttr) {}

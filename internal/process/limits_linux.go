@@ -19,5 +19,17 @@ func LimitTime(p *os.Process, most time.Duration) {
 	_ = unix.Prlimit(p.Pid, unix.RLIMIT_CPU, &unix.Rlimit{Cur: seconds, Max: seconds}, nil)
 }
 
+// backgroundSlack is how late the timers of a background process may fire, instead of the kernel's 50 µs. Runtimes such
+// as Go's poll with far shorter sleeps, whose wake-ups cost a sixth of the CPU time of a lightly loaded cluster.
+const backgroundSlack = time.Millisecond
+
+// relaxTimers gives backgroundSlack to the processes that the calling thread starts, until restore is called. If the
+// kernel refuses, they only cost more.
+func relaxTimers() (restore func()) {
+	set := func(slack time.Duration) { _ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(slack), 0, 0, 0) }
+	set(backgroundSlack)
+	return func() { set(0) }
+}
+
 // endWithParent makes the kernel send SIGTERM to a process when the thread that started it exits.
 func endWithParent(a *syscall.SysProcAttr) { a.Pdeathsig = syscall.SIGTERM }

@@ -81,7 +81,7 @@ func scenarioFault(m *maintenance.Operation, s nemesis.Scenario) (f nemesis.Faul
 		f.Uses = append(slices.Clone(f.Uses), nemesis.ToReportLeader)
 		f.KeepsQuorum = false // an operation such as a leader transfer can keep an election from ending
 	case nemesis.DuringReconfig:
-		f = m.DuringReconfig()
+		f = m.During(player.ConcurrentReconfig)
 		f.Summary = "run " + m.Name + " repeatedly while members are added and removed, and the leader fails"
 	}
 	return f

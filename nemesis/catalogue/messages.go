@@ -169,7 +169,8 @@ func removeWhileHeld(ctx context.Context, s *nemesis.Scene, traps *primitive.Tra
 	}
 	switch change.Result {
 	case nemesis.ResultSkipped:
-		change = nemesis.Outcome{Result: nemesis.ResultInstalled, Untested: "held messages, but skipped its event: " + change.Reason}
+		change.Untested = "held messages, but skipped its event: " + change.Reason
+		change.Result, change.Reason = nemesis.ResultInstalled, ""
 	case nemesis.ResultInstalled:
 		o.Connections.After = o.Targets[0] + " was removed"
 		if addBack && removed.Heal(ctx).Result == nemesis.ResultHealed { // or else healing tries again

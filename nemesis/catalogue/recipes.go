@@ -1,7 +1,6 @@
 package catalogue
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,7 +9,7 @@ import (
 	"coup/cluster"
 	"coup/internal/faultspec"
 	"coup/nemesis"
-	"coup/nemesis/primitive"
+	"coup/nemesis/player"
 )
 
 // Recipes returns the built-in recipes and those of all registered products.
@@ -49,7 +48,7 @@ func (name noRecipe) Error() string {
 
 // restart returns a step that stops a node with SIGTERM. Healing restarts the node and waits until it has caught up.
 func restart(node string) nemesis.Fault {
-	return nemesis.Fault{
+	return player.Scripted{Inject: "terminate " + node, CatchUp: true}.On(nemesis.Fault{
 		Name: "restart " + node, Summary: "stop " + node + " with SIGTERM and restart it", Class: nemesis.ClassOther,
 		KeepsQuorum: true, Leaderless: true,
 		Effect: nemesis.Effect{Files: faultspec.FilesIntact},
@@ -60,13 +59,5 @@ func restart(node string) nemesis.Fault {
 			}
 			return nil
 		},
-		Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-			outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{node}}
-			down, after, err := primitive.StopNode(ctx, s.Cluster, node)
-			outcome.Processes = after
-			return nemesis.Compose(s.Cluster, down).Then(func(ctx context.Context, _ *nemesis.Outcome) error {
-				return s.AwaitCaughtUp(ctx, node)
-			}), outcome.Unless(err)
-		},
-	}
+	})
 }

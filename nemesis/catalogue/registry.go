@@ -22,7 +22,7 @@ var faults = slices.Concat(
 	[]nemesis.Fault{flapping, swizzle, leaderChurn},
 	primitive.Degradations,
 	[]nemesis.Fault{
-		primitive.KillStarting, primitive.KillNode, primitive.KillAllSyncing,
+		killStarting, primitive.KillNode, primitive.KillAllSyncing,
 		killIsolatedLeader, pauseIsolatedLeader, staleCandidate, deposedCandidate,
 		isolateMinority, floodLeader, electNode, killVoters, splitVote,
 		primitive.StallLeader, crashfault.StallPoint, primitive.KillAllStalled,
@@ -37,7 +37,7 @@ var faults = slices.Concat(
 	primitive.Corruptions,
 	[]nemesis.Fault{reconfig.OldCopy, primitive.Upgrade, reconfig.TornJoin, crashfault.Search, primitive.PowerOff},
 	reconfig.Changes,
-	[]nemesis.Fault{reconfig.Concurrent},
+	[]nemesis.Fault{player.ConcurrentReconfig},
 	player.Faults,
 	primitive.PodFaults,
 )

@@ -5,14 +5,13 @@ import (
 	"slices"
 	"time"
 
+	"coup/nemesis/liveness"
 	"coup/nemesis/script"
 )
 
 const (
 	// A long absence before the tests lets terms grow, and connections time out.
 	longAbsence, longestAbsence = 8 * time.Second, 15 * time.Second
-	// silenceTime lets a failure detector give up on the nodes outside a majority.
-	silenceTime = 2500 * time.Millisecond
 )
 
 // An ending holds the last steps of an episode.
@@ -31,8 +30,8 @@ func (e *episode) ending() (steps ending) {
 	if e.slowed != "" { // it may have been down at the first attempt
 		steps.add(script.Repair, e.slowed)
 	}
-	if e.lastLoad() != "lull" {
-		steps = append(steps, script.Step{Form: script.SetLoad, Load: "lull"})
+	if e.lastLoad() != "light" {
+		steps = append(steps, script.Step{Form: script.SetLoad, Load: "light"})
 	}
 	// A node that does not know that it has lost its vote keeps campaigning, and may disrupt the others when it returns.
 	campaigns := e.lasting == script.Heal && slices.Contains(e.members.Ousted(), victim)
@@ -83,7 +82,7 @@ func (e *episode) testMajority(steps *ending) (returned bool) {
 	}
 	steps.add(script.RequireCatchUp)
 	if e.Spares > 0 && e.chance(20) {
-		*steps = append(*steps, script.Step{After: silenceTime, Form: script.RequireWrite})
+		*steps = append(*steps, script.Step{After: liveness.SilenceTime, Form: script.RequireWrite})
 	}
 	if e.Spares > 0 && e.Has(script.RequireRemoval) && !e.traps && e.chance(60) {
 		steps.add(script.RequireRemoval)

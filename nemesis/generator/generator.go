@@ -61,9 +61,12 @@ func Episode(p Palette, rng *rand.Rand) script.Script {
 	e := &episode{Palette: p, Rand: rng}
 	e.length = e.failovers(0.7, 3)
 	e.sparing = e.chance(50)
+	e.chooseLoad()
 	e.chooseCast()
 	e.chooseKinds()
-	e.chooseLoad()
+	if e.chance(40) {
+		e.burst(e.between(0, e.length))
+	}
 	faults := e.number(fewestFaults, mostFaults)
 	if p.Spares > 0 {
 		faults -= e.changeBehindVictim()
@@ -127,14 +130,11 @@ func (e *episode) chooseVictim() {
 // chooseLoad lets clients work lightly in most episodes, so that the CPUs suffice for more of them. The faults that
 // need writes ask for a burst.
 func (e *episode) chooseLoad() {
-	e.load = "lull"
-	if e.chance(30) {
+	e.load = "light"
+	if e.chance(15) {
 		e.load = "steady"
 	}
 	e.setLoad(0, e.load)
-	if e.chance(40) {
-		e.burst(e.between(0, e.length))
-	}
 }
 
 // burst lets the clients send some dozens or hundreds of writes, which other faults may meet in flight.

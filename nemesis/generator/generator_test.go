@@ -130,7 +130,8 @@ func TestABurstEndsWithinASecondOrWithItsWrites(t *testing.T) {
 
 func TestEveryChangeOfRolesOverlapsOtherFaults(t *testing.T) {
 	all := episodes(withSpares(3, 2), 1000)
-	for _, form := range slices.Concat(script.Changes, script.Preparations) {
+	isRace := func(form script.Form) bool { return form == script.Race } // it may leave no majority for the final tests
+	for _, form := range slices.DeleteFunc(slices.Concat(script.Changes, script.Preparations), isRace) {
 		for _, fault := range []script.Form{script.Isolate, script.Crash, script.StallAt, script.AwaitWrites} {
 			both := func(s script.Script) bool { return s.Has(form) && s.Has(fault) }
 			assert.True(t, slices.ContainsFunc(all, both), "%s with %s", form, fault)

@@ -21,7 +21,8 @@ const (
 	ControlTime = 8 * time.Second
 	// probeAfter is how long a test relies on the clients for a write. They may all be waiting for nodes that are down.
 	probeAfter = time.Second
-	// SilenceTime is how long a test may keep nodes down although the others have already made progress.
+	// SilenceTime is how long a test may keep nodes down although the others have already made progress. Some systems
+	// stop serving only when their failure detector gives up on a member.
 	SilenceTime = 2500 * time.Millisecond
 	// PollInterval is the time between two looks at a goal.
 	PollInterval = 40 * time.Millisecond
@@ -168,15 +169,6 @@ func (t Test) RequireProgress(ctx context.Context, members []string) error {
 	}
 	members = slices.DeleteFunc(slices.Clone(members), func(id string) bool { return !slices.Contains(t.Connected, id) })
 	return t.Require(ctx, CatchUp, CaughtUp(ctx, t.Scene, t.Connected, members))
-}
-
-// RequireLastingService requires another write once the nodes that are down have been silent for silenceTime. Some
-// systems stop serving only when their failure detector gives up on a member.
-func (t Test) RequireLastingService(ctx context.Context, downSince time.Time) error {
-	if rest := SilenceTime - time.Since(downSince); rest <= 0 || !nemesis.Pause(ctx, rest) {
-		return nil
-	}
-	return t.Require(ctx, Write, Written(t.Scene, t.Connected))
 }
 
 // ExpectProgress is the control of a test. It returns an error unless the members make the same progress without a

@@ -10,7 +10,6 @@ import (
 	"coup/cluster/crashpoint"
 	"coup/nemesis"
 	"coup/nemesis/crashfault"
-	"coup/nemesis/reconfig"
 )
 
 // This file has the scenarios that adapt to the operation while they run. Package catalogue has the scripted ones.
@@ -69,14 +68,15 @@ func (m *Operation) UnderLoad(ctx context.Context, s *nemesis.Scene) (nemesis.In
 	return active, outcome
 }
 
-// DuringReconfig returns concurrent-reconfig, with calls on all nodes while that is injected and active.
-func (m *Operation) DuringReconfig() nemesis.Fault {
-	f := reconfig.Concurrent
+// During returns a reconfiguration, with calls on all nodes while that is injected and active.
+func (m *Operation) During(reconfiguration nemesis.Fault) nemesis.Fault {
+	f := reconfiguration
+	f.Steps = nil // they lack the calls
 	f.Do = func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		r := m.Prepare(ctx, s)
 		const rest = 4 * CallInterval // a change needs the same leader for a while
 		stop := r.Repeat(func() []string { return nemesis.IDs(s.Cluster) }, rest)
-		active, outcome := r.Beside(reconfig.Concurrent.Do(ctx, s))
+		active, outcome := r.Beside(reconfiguration.Do(ctx, s))
 		active.(*maintained).beforeHealing = func(context.Context) { stop() }
 		return active, outcome
 	}

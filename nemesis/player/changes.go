@@ -32,13 +32,21 @@ func evidenceOf(members membership.Config) *cluster.Members {
 	return &cluster.Members{Voters: members.Voters, Learners: members.Learners}
 }
 
-// openDriver makes the driver at the first request. It reports whether a leader has confirmed that all nodes were
-// voters then.
+// sender returns the driver that sends and records all requests of the script.
+func (p *player) sender() *reconfig.Driver {
+	if p.members.sender == nil {
+		p.members.sender = reconfig.NewDriver(p.scene)
+	}
+	return p.members.sender
+}
+
+// openDriver precedes each change. It reports whether a leader has confirmed that all nodes were voters before the
+// first.
 func (p *player) openDriver(ctx context.Context, leader string) bool {
 	if p.members.driver != nil {
 		return true
 	}
-	driver := reconfig.NewDriver(p.scene)
+	driver := p.sender()
 	if listed := driver.List(ctx, leader); listed == nil || !listed.Equal(driver.Original()) {
 		return false
 	}
@@ -75,7 +83,7 @@ func (p *player) sendChange(ctx context.Context, leader string, step roles.Step)
 		patience = p.failover
 	}
 	known := membership.Unknown
-	shown := p.awaitListing(ctx, step, patience)
+	shown := p.awaitListing(ctx, patience, step)
 	if !shown && result == membership.Unknown {
 		m.silence = unansweredRequest{a.Install.Start, step.Nodes()}
 	}
@@ -109,11 +117,12 @@ func (p *player) sendAgain(ctx context.Context, step roles.Step) membership.Resu
 	return result
 }
 
-// awaitListing reports whether a leader lists the members as a step leaves them.
-func (p *player) awaitListing(ctx context.Context, step roles.Step, limit time.Duration) (shown bool) {
+// awaitListing reports whether a leader lists the members as some steps leave them.
+func (p *player) awaitListing(ctx context.Context, limit time.Duration, steps ...roles.Step) (shown bool) {
+	missing := func(step roles.Step) bool { return !step.ShownBy(p.members.listed) }
 	p.await(limit, func(w nemesis.Watch) bool {
 		if leader := w.Leader(0, ""); leader != "" {
-			shown = p.list(ctx, leader) && step.ShownBy(p.members.listed)
+			shown = p.list(ctx, leader) && !slices.ContainsFunc(steps, missing)
 		}
 		return shown || !nemesis.Pause(p.healing, nemesis.ProofPause)
 	})

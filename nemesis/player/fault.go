@@ -121,7 +121,7 @@ func (sp scriptPlayer) mayGenerate(forms []script.Form) bool {
 // canPlay returns an error that names the first step of s that c does not support.
 func canPlay(s script.Script, c cluster.Cluster) error {
 	if len(s.Steps) == 0 { // the list of faults asks whether a typical script would work
-		s = mustParse("isolate any")
+		s = script.MustParse("isolate any")
 	}
 	for _, step := range s.Steps {
 		if err := canTake(step.Form, c); err != nil {

@@ -29,9 +29,11 @@ type playerMembers struct {
 	leaving    []string          // the nodes that may exit at any moment, because they were removed
 	idle       chan struct{}     // closed once the latest request has ended; nil before the first
 	unanswered unansweredRequest // silence, when the requests were last idle
+	race       reconfig.Race     // zero unless the script is one of concurrent-reconfig, whose driver has the requests
 
 	// These belong to the requests until they are idle.
-	driver  *reconfig.Driver // nil before the first
+	sender  *reconfig.Driver // nil before the first
+	driver  *reconfig.Driver // the same, once the members may change and so must be restored; nil until then
 	model   roles.Model
 	listed  membership.Config // by a majority, most recently
 	changes []memberChange    // since the members were last seen to be the original ones
@@ -188,14 +190,11 @@ func (p *player) transfer(ctx context.Context, s selected) error {
 			p.members.refused = cmp.Or(p.members.refused, "could not transfer to "+successor+", which may have no vote")
 			return
 		}
-		admin := reconfig.API(p.scene.Cluster).Administer(p.scene.Cluster.Nodes())
-		defer admin.Close()
 		ctx, cancel := context.WithTimeout(ctx, 2*p.failover)
 		defer cancel()
 		a := p.beginNamed(nemesis.TransferLeadership, successor)
 		sending()
-		err := admin.(cluster.Transferrer).Transfer(ctx, leader, successor)
-		if reconfig.ResultOf(err) == membership.Refused {
+		if p.sender().Transfer(ctx, leader, successor) == membership.Refused {
 			a.Install.Result = nemesis.ResultSkipped
 			p.members.refused = cmp.Or(p.members.refused, "asked to transfer to "+successor+", which the leader refused")
 			return

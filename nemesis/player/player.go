@@ -100,6 +100,9 @@ func newPlayer(s script.Script, scene *nemesis.Scene, w nemesis.Watcher, o playO
 	p := &player{playOptions: o, scene: scene, watcher: w, script: s, leader: scene.Leader,
 		processes: map[string]*playerProcess{}, taken: map[int]script.Step{}, load: strategy.Steady,
 		unfinished: "was healed before its first step"}
+	if len(s.Steps) > 0 && s.Steps[0].Form == script.SetLoad && s.Steps[0].After == 0 {
+		p.load = strategy.Load(s.Steps[0].Load) // a script that changes the members waits before its first step
+	}
 	p.auditor, _ = scene.View.(Auditor)
 	p.By = nemesis.Executor{Cluster: scene.Cluster}
 	p.Rests = nemesis.Regularly(stagePoll)
@@ -181,6 +184,9 @@ func (p *player) play(ctx context.Context) {
 	}()
 	if p.script.Has(script.Changes...) || p.script.Has(script.Preparations...) {
 		p.await(reconfig.StragglerWait(p.scene), nil)
+	}
+	if p.script.Has(script.Race) && !p.script.Has(script.Preparations...) { // its leader may have no quorum by then
+		p.openDriver(ctx, p.leader)
 	}
 	p.began = p.now()
 	p.unfinished = ""

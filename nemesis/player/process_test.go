@@ -14,6 +14,7 @@ import (
 	"coup/cluster/crashpoint"
 	"coup/internal/testing/fakecluster"
 	"coup/nemesis"
+	"coup/nemesis/script"
 )
 
 // A failingDisk is a cluster whose nodes reach an armed call at once, and the view of that cluster.
@@ -48,7 +49,7 @@ func (d *failingDisk) CrashPoints(_ context.Context, _ string, r crashpoint.Requ
 
 // playOn returns a player that has taken the steps of a script.
 func playOn(t *testing.T, d *failingDisk, text string) *player {
-	p := newPlayer(mustParse(text), &nemesis.Scene{Cluster: d, View: d, Rand: rand.New(rand.NewPCG(1, 1))}, d,
+	p := newPlayer(script.MustParse(text), &nemesis.Scene{Cluster: d, View: d, Rand: rand.New(rand.NewPCG(1, 1))}, d,
 		playOptions{})
 	p.play(t.Context())
 	p.work.Wait()
@@ -91,7 +92,7 @@ func TestAScriptRestartsExitedLeaders(t *testing.T) {
 	for _, node := range v.exited {
 		require.NoError(t, v.Kill(t.Context(), node))
 	}
-	p := newPlayer(mustParse("heal"), &nemesis.Scene{Cluster: v, View: v}, v, playOptions{})
+	p := newPlayer(script.MustParse("heal"), &nemesis.Scene{Cluster: v, View: v}, v, playOptions{})
 	defer p.processes["n2"].enter()()
 	p.restartExited(t.Context())
 	require.True(t, p.isRunning(t.Context(), "n1"))
@@ -114,7 +115,7 @@ func TestARepairFirstDisarmsItsNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &failingDisk{Cluster: fakecluster.New(3), began: time.Now()}
 		scene := &nemesis.Scene{Cluster: d, View: d, Rand: rand.New(rand.NewPCG(1, 1))}
-		p := newPlayer(mustParse(`crash n1 at "fsync wal" mode fail; repair n1`), scene, d, playOptions{})
+		p := newPlayer(script.MustParse(`crash n1 at "fsync wal" mode fail; repair n1`), scene, d, playOptions{})
 		var armed []bool
 		disk := nemesis.Cleanup{By: p.By, Undo: func(context.Context, *nemesis.Outcome) error {
 			armed = append(armed, p.processes["n1"].armed.isWatching())
@@ -139,7 +140,7 @@ func (v *awaitedView) AwaitStatus(now time.Duration) { v.first, v.last = cmp.Or(
 func TestOnlyAWaitForAnEventAsksForTheStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := &awaitedView{failingDisk: failingDisk{Cluster: fakecluster.New(3), began: time.Now()}}
-		steps := mustParse("wait 2s; wait until n2 leads within 1s; wait 2s")
+		steps := script.MustParse("wait 2s; wait until n2 leads within 1s; wait 2s")
 		newPlayer(steps, &nemesis.Scene{Cluster: v, View: v}, v, playOptions{}).play(t.Context())
 		require.Equal(t, []time.Duration{2 * time.Second, 3*time.Second - stagePoll}, []time.Duration{v.first, v.last})
 	})

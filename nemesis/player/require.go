@@ -10,7 +10,6 @@ import (
 	"coup/history/membership"
 	"coup/nemesis"
 	"coup/nemesis/liveness"
-	"coup/nemesis/reconfig"
 	"coup/nemesis/script"
 )
 
@@ -103,7 +102,7 @@ func (p *player) requireRemoval(ctx context.Context, _ selected) error {
 	if err := m.driver.RequireRemoval(ctx, test, voters, step); err != nil {
 		return err
 	}
-	p.awaitListing(ctx, step, p.failover)
+	p.awaitListing(ctx, p.failover, step)
 	return nil
 }
 
@@ -124,7 +123,7 @@ func (p *player) testOfMajority() (liveness.Test, error) {
 	}
 	strangers := append(p.members.model.Strangers(), p.members.leaving...)
 	connected := nemesis.Without(p.majority(), strangers...)
-	absence := reconfig.LeaderPartitioned
+	absence := "partitioned"
 	if slices.ContainsFunc(p.nodes, p.isHalted) || len(strangers) > 0 {
 		absence = "down, partitioned or removed"
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -27,6 +26,8 @@ type Scripted struct {
 	Inject  string // the steps that bring the fault about
 	Held    string // those that follow while it is active; the first is a delay, and they wait for no event
 	Healing string // those before whatever is left is undone
+	Repeats bool   // the steps of Held are played again and again
+	CatchUp bool   // the fault is healed only once its targets have caught up
 
 	Targets string // the name of the fault's targets; by default, they are those of its first action
 	Event   string // a clause for Connections.After, in which $NAME stands for nodes
@@ -67,19 +68,11 @@ func (sc Scripted) parse(failover time.Duration) (parts [3][]script.Step) {
 	for i, part := range []string{sc.Inject, sc.Held, sc.Healing} {
 		if part != "" {
 			text += times.Replace(part) + "\n"
-			parts[i] = mustParse(text).Steps[parsed:]
+			parts[i] = script.MustParse(text).Steps[parsed:]
 			parsed += len(parts[i])
 		}
 	}
 	return parts
-}
-
-func mustParse(text string) script.Script {
-	s, err := script.Parse(text)
-	if err != nil {
-		panic(fmt.Sprintf("a built-in script is invalid: %v", err))
-	}
-	return s
 }
 
 func (sc Scripted) install(ctx context.Context, s *nemesis.Scene, name string) (nemesis.Installed, nemesis.Outcome) {
@@ -90,6 +83,10 @@ func (sc Scripted) install(ctx context.Context, s *nemesis.Scene, name string) (
 	}
 	parts := sc.parse(cluster.TraitsOf(s.Cluster).Failover)
 	f := &scriptedFault{Scripted: sc, name: name, queue: parts[1], last: parts[2]}
+	if sc.Repeats {
+		held := slices.Clone(parts[1])
+		f.More = func(context.Context) ([]script.Step, error) { return slices.Clone(held), nil }
+	}
 	f.By = nemesis.Executor{Cluster: s.Cluster}
 	f.player = newBuiltInPlayer(ctx, s, script.Script{Steps: parts[0]}.Has(script.RequireCatchUp))
 	f.player.network.aim = sc.Traps
@@ -104,6 +101,9 @@ func (sc Scripted) install(ctx context.Context, s *nemesis.Scene, name string) (
 		if f.last = nil; f.Heal(ctx).Result == nemesis.ResultHealed {
 			return nil, nemesis.Skipped(cmp.Or(err, errors.New("it "+f.player.unfinished)))
 		}
+	}
+	if !complete && sc.Repeats && err == nil { // the fault consists of its repetitions, and will have none
+		err = errors.New("it " + f.player.unfinished)
 	}
 	outcome := f.injected(ctx, err)
 	if !complete || outcome.Result != nemesis.ResultInstalled {
@@ -147,6 +147,7 @@ type scriptedFault struct {
 	queue, last []script.Step // what is left of held and healing
 	hit         []string      // the targets
 	changes     int           // of the partition, since the injection
+	notes       []string      // for the outcome of each attempt to heal it
 }
 
 // take plays one step.
@@ -199,7 +200,7 @@ func (f *scriptedFault) injected(ctx context.Context, err error) nemesis.Outcome
 		o.Targets = cast
 	}
 	for _, a := range p.actions {
-		maps.Copy(o.Processes, a.Install.Processes)
+		addStates(o.Processes, a.Install.Processes)
 		o = o.Merge(a.Install.Outcome)
 	}
 	o.Result, o.Reason = nemesis.ResultInstalled, ""
@@ -229,6 +230,18 @@ func (f *scriptedFault) injected(ctx context.Context, err error) nemesis.Outcome
 	}
 	f.hit = o.Targets
 	return o.Unless(err)
+}
+
+// addStates adds later states of processes to all. A node that is killed twice has lost the data of both kills.
+func addStates(all, later map[string]cluster.ProcessState) {
+	for node, state := range later {
+		if earlier := all[node].Lost; earlier != nil && state.Lost != nil {
+			both := *earlier
+			both.Add(*state.Lost)
+			state.Lost = &both
+		}
+		all[node] = state
+	}
 }
 
 // takeNotes returns a note on the first step that has been omitted since the previous call, if there is one.
@@ -267,7 +280,11 @@ func (f *scriptedFault) proceed(ctx context.Context) error {
 			f.Rests = nemesis.Regularly(step.Time)
 			break
 		}
-		p.noteOmission(step, f.take(ctx, step))
+		if err := f.take(ctx, step); f.Repeats { // the next repetition would build on the step
+			p.fail(err)
+		} else {
+			p.noteOmission(step, err)
+		}
 		for _, node := range p.nodes {
 			p.fail(p.processes[node].unstarted)
 		}
@@ -283,7 +300,7 @@ func (f *scriptedFault) proceed(ctx context.Context) error {
 func (f *scriptedFault) Heal(ctx context.Context) nemesis.Outcome {
 	p := f.player
 	f.Step = nil
-	notes := f.takeNotes()
+	f.notes = append(f.notes, f.takeNotes()...)
 	ordered, cancel := f.By.Healing(ctx)
 	defer cancel()
 	if f.Caller != nil { // a call may take longer than any healing
@@ -297,7 +314,7 @@ func (f *scriptedFault) Heal(ctx context.Context) nemesis.Outcome {
 	f.last = nil
 	o := p.Heal(ctx)
 	o.Parts, o.Combination = o.Combination.Actions, nil
-	o.Targets, o.Changes, o.Notes = f.hit, f.changes, notes
+	o.Targets, o.Changes, o.Notes = f.hit, f.changes, f.notes
 	o.Untested = ""
 	for _, a := range o.Parts {
 		o.Untested = cmp.Or(o.Untested, a.Heal.Untested)
@@ -310,5 +327,15 @@ func (f *scriptedFault) Heal(ctx context.Context) nemesis.Outcome {
 			}
 		}
 	}
+	if f.CatchUp && o.Result == nemesis.ResultHealed {
+		return o.Unless(f.awaitTargets(ctx))
+	}
 	return o
+}
+
+// awaitTargets waits until the targets have caught up.
+func (f *scriptedFault) awaitTargets(ctx context.Context) error {
+	ctx, cancel := f.By.Healing(ctx)
+	defer cancel()
+	return f.By.Each(f.hit, func(node string) error { return f.player.scene.AwaitCaughtUp(ctx, node) })
 }

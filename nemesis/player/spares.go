@@ -9,7 +9,6 @@ import (
 	"coup/nemesis"
 	"coup/nemesis/internal/roles"
 	"coup/nemesis/liveness"
-	"coup/nemesis/reconfig"
 	"coup/nemesis/script"
 )
 
@@ -24,7 +23,7 @@ func (p *player) prepare(ctx context.Context) error {
 	if !liveness.CanTest(p.scene) {
 		return errors.New("coup cannot watch the clients")
 	}
-	driver := reconfig.NewDriver(p.scene)
+	driver := p.sender()
 	if err := driver.Control(ctx); err != nil {
 		return err
 	}

@@ -63,6 +63,7 @@ var handlers = map[script.Form]handler{
 	script.Promote:    {(*player).changeMember, true, []nemesis.Ability{toChangeMembers, toHaveLearners}},
 	script.Demote:     {(*player).changeMember, true, []nemesis.Ability{toChangeMembers, toDemote}},
 	script.Replace:    {(*player).changeMember, true, []nemesis.Ability{toRejoin, toReplace}},
+	script.Race:       {(*player).race, true, []nemesis.Ability{toRejoin}},
 	script.Transfer:   {(*player).transfer, true, []nemesis.Ability{toTransferLeadership}},
 
 	script.Hold:          {(*player).hold, true, []nemesis.Ability{primitive.ToIntercept}},

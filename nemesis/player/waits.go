@@ -70,7 +70,7 @@ func (p *player) awaitLeads(_ context.Context, s selected) error {
 }
 
 func (p *player) awaitOtherLeader(ctx context.Context, s selected) error {
-	s.nodes = nemesis.Without(p.nodes, s.nodes...)
+	s.nodes = nemesis.Without(p.nodes, slices.Concat(s.nodes, p.members.race.NonMembers)...)
 	return p.awaitLeads(ctx, s)
 }
 

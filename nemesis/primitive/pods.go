@@ -33,8 +33,8 @@ func toHavePods(further func(cluster.PodBreaker) error) nemesis.Ability {
 	}
 }
 
-// toRestartAtOnce is for faults that act within moments of a process's start.
-var toRestartAtOnce nemesis.Ability = func(c cluster.Cluster) error {
+// ToRestartAtOnce is for faults that act within moments of a process's start.
+var ToRestartAtOnce nemesis.Ability = func(c cluster.Cluster) error {
 	if _, slow := c.(cluster.Supervised); slow {
 		return fmt.Errorf("control of a node from the moment that it starts, which the %s environment does not have",
 			c.Environment())

@@ -17,6 +17,8 @@ import (
 )
 
 const (
+	// AdminTimeout is how long a listing may take to show the change of a script, in addition to the failover time.
+	AdminTimeout = 5 * time.Second
 	// changeTimeout is how long an admin client waits for a response, in addition to the system's failover time.
 	changeTimeout = 3 * time.Second
 	// listTimeout bounds one listing.
@@ -27,6 +29,18 @@ const (
 	// after the members have agreed on an impossible listing for staleTime, and staleListings times.
 	staleTime     = 10 * time.Second
 	staleListings = 20
+	// spreadTime is how long a change may take to reach the voters that no fault keeps from it.
+	spreadTime = time.Second
+)
+
+// A setting says what else may have disturbed the nodes while their members are changed. Unless that is nothing, the
+// run judges whether they recover, and only the movable nodes are restarted.
+type setting int
+
+const (
+	alone        setting = iota // nothing, so all voters must agree on the members
+	inScript                    // earlier steps, so a majority is enough unless a voter disagrees
+	besideFaults                // faults that may still be active, so a majority is enough
 )
 
 // A change gives one member another role.
@@ -53,9 +67,7 @@ type adminClients struct {
 	farewell  string   // if set, replaces the software's words with which a removed node may exit
 	// leaderLists means that only the leader lists the members, so that the errors of other nodes do not matter.
 	leaderLists bool
-	// scripted means that the nodes may not have recovered from the other steps of a script. The run judges that, so a
-	// majority is enough to list the members unless a voter disagrees, and only the movable nodes are restarted.
-	scripted bool
+	setting     setting
 
 	mu           sync.Mutex
 	history      membership.History
@@ -64,6 +76,7 @@ type adminClients struct {
 	pendingUntil time.Time       // until then, a request with an unknown outcome may still take effect
 	divertsUntil time.Time       // the same for those that could alter the original members
 	lastError    error           // of a change
+	acknowledgments
 }
 
 func newAdminClients(s *nemesis.Scene) *adminClients {
@@ -198,6 +211,9 @@ func (a *adminClients) send(ctx context.Context, client int, node string, change
 	}
 	if result == membership.Unknown && changes[0].op != membership.Transfer {
 		a.notePending(changes)
+	}
+	if result == membership.OK && a.setting == besideFaults {
+		a.expectListing(a.history.Requests[len(a.history.Requests)-1])
 	}
 	if result == membership.OK && changes[0].op == membership.Remove {
 		a.shared.removes.Store(true)
@@ -380,14 +396,15 @@ func (a *adminClients) settle(ctx context.Context) error {
 	begun := a.now()
 	err := nemesis.Eventually(ctx, nemesis.ProofPause, func() error {
 		listing, err := a.currentMembers(ctx)
-		if err != nil && a.scripted && !a.features.LinearizableList && a.differing.current == nil {
-			if confirmed, found := a.listAnyMajority(ctx); found {
+		if err != nil && a.majoritySuffices() {
+			if confirmed, unconfirmed := a.listAnyMajority(ctx); unconfirmed == nil {
 				listing, err = confirmed, nil
 			}
 		}
 		if err != nil {
 			return err
 		}
+		a.compareAcknowledged(listing)
 		if listing.Consistency == membership.Converged && a.violation == nil {
 			if err = a.history.CheckListing(listing); errors.As(err, new(*membership.Violation)) {
 				if wrong++; wrong == 1 {
@@ -399,7 +416,7 @@ func (a *adminClients) settle(ctx context.Context) error {
 				a.violation = err
 			}
 		}
-		if !a.settled || !listing.Listed.Equal(a.config) {
+		if !a.settled || !listing.Listed.Equal(a.config) || a.confirms(listing) {
 			a.record(listing)
 			if listing.Consistency == membership.Linearizable && a.violation == nil {
 				a.violation = a.history.Check()
@@ -414,4 +431,61 @@ func (a *adminClients) settle(ctx context.Context) error {
 			Result: membership.Unknown, Error: nemesis.SummarizeError(err)})
 	}
 	return err
+}
+
+// majoritySuffices reports whether the listing of a majority may stand in for that of currentMembers.
+func (a *adminClients) majoritySuffices() bool {
+	if a.setting == alone || a.features.LinearizableList && !a.features.JoinsOnStart {
+		return false
+	}
+	d := a.differing.current
+	return d == nil || a.setting == besideFaults && d.To-d.From >= spreadTime
+}
+
+// confirms reports whether all voters agree on members that only a majority had listed, which could not be checked.
+func (a *adminClients) confirms(listing membership.Request) bool {
+	requests := a.history.Requests
+	return a.setting == besideFaults && listing.Consistency == membership.Converged && len(requests) > 0 &&
+		requests[len(requests)-1].Consistency == membership.Stale
+}
+
+// listForMajority is like list for a system whose listings may be stale. A majority must confirm the voters.
+func (a *adminClients) listForMajority(ctx context.Context, node string) (membership.Request, error) {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	admin, _ := a.connect()
+	defer admin.Close()
+	invoked := a.now()
+	voters, err := admin.Members(ctx, node, true)
+	if err != nil {
+		return membership.Request{}, err
+	}
+	listing, err := a.list(ctx, node) // only this one has the learners
+	if err == nil && !SameNodes(listing.Listed.Voters, voters) {
+		err = errOtherVoters
+	}
+	listing.Invoke = invoked
+	return listing, err
+}
+
+// listAnyMajority returns the listing of a voter that a majority confirms, or the error of the last node that it asked.
+func (a *adminClients) listAnyMajority(ctx context.Context) (membership.Request, error) {
+	nodes := nemesis.IDs(a.nodes)
+	if a.setting == besideFaults { // the removed nodes may be a majority of the members that they still list
+		nodes = a.runningVoters()
+	}
+	failure := errors.New("no running node lists itself as a voter")
+	for _, node := range nodes {
+		if listing, err := a.listForMajority(ctx, node); err != nil {
+			failure = cluster.NameRequest("list members", node, err)
+		} else if slices.Contains(listing.Listed.Voters, node) {
+			return listing, nil
+		}
+	}
+	return membership.Request{}, failure
+}
+
+// SameNodes reports whether a and b list the same nodes, in any order.
+func SameNodes(a, b []string) bool {
+	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }

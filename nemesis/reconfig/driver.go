@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -14,11 +15,12 @@ import (
 	"coup/nemesis"
 	"coup/nemesis/discard"
 	"coup/nemesis/liveness"
+	"coup/nemesis/script"
 	"coup/nemesis/turns"
 )
 
-// This file is the driver of the fault concurrent-reconfig. It sends conflicting membership changes in rounds while the
-// leader fails, records them for package membership to check, and restores the original members.
+// This file has the one driver that changes and restores the members, and records each request for package membership
+// to check. The fault concurrent-reconfig makes it send conflicting changes in rounds while the leader fails.
 //
 // After one or two spare nodes have started, each round has these steps:
 //
@@ -26,7 +28,7 @@ import (
 //     removes a node, or promotes a learner (a member without a vote) to a voter. The changes may concern different
 //     nodes, or conflict over the same node. If a follower refuses a change, the client sends it to the leader.
 //  2. In most rounds, coup kills, pauses or partitions the leader. It often first partitions the leader from the
-//     majority, so that it can append a change to its log but cannot commit it. races.go has the variants.
+//     majority, so that it can append a change to its log but cannot commit it. races.go has their scripts.
 //  3. In most rounds, the clients ask the new leader for the member list and send it more changes.
 //  4. coup restores the failed leader and asks the nodes for the member list. If it killed the leader and the system's
 //     member list is linearizable, it also queries that node after its restart. It then checks all requests so far.
@@ -53,7 +55,7 @@ const (
 	restorePause = 200 * time.Millisecond
 )
 
-// reconfiguration is an active concurrent-reconfig fault, or the state of a [Driver].
+// reconfiguration is an active concurrent-reconfig fault, or the state of a [Driver] or a [heldChange].
 type reconfiguration struct {
 	nemesis.Executor
 	*adminClients
@@ -61,12 +63,15 @@ type reconfiguration struct {
 	grower   cluster.Grower
 	original []string // the members before the fault
 	movable  []string // the nodes whose membership may change; all others remain voters
+	spared   []string // the movable nodes that are not to be started or restarted yet
 	turns    turns.Queue
 
-	deck    []membershipRace   // the scenarios that have not been played since the last shuffle
-	failure nemesis.Successive // the active leader failure
-	// lead is how long each kind of failure took to inject last time.
-	lead             map[string]time.Duration
+	newPlayer NewPlayer
+	deck      []membershipRace       // the scenarios that have not been played since the last shuffle
+	failure   nemesis.Successive     // the active race, or test of the quorum
+	parts     []nemesis.ScriptAction // of all races so far
+	// lead is how long each form of step took last time.
+	lead             map[script.Form]time.Duration
 	clients          int  // how many admin clients the current round has started
 	acknowledged     int  // how many changes were acknowledged before the first round
 	restoring        bool // Heal has been called
@@ -80,8 +85,18 @@ type reconfiguration struct {
 }
 
 func newReconfiguration(s *nemesis.Scene) *reconfiguration {
+	grower, _ := s.Cluster.(cluster.Grower) // a transfer needs none
 	return &reconfiguration{Cluster: s.Cluster, adminClients: newAdminClients(s),
-		scene: s, grower: s.Cluster.(cluster.Grower), original: nemesis.IDs(s.Cluster), lead: map[string]time.Duration{}}
+		scene: s, grower: grower, original: nemesis.IDs(s.Cluster), lead: map[script.Form]time.Duration{}}
+}
+
+// assumeOriginal takes all nodes for the voters without asking them, and returns r.
+func (r *reconfiguration) assumeOriginal(s setting) *reconfiguration {
+	r.config = membership.Config{Voters: r.original}
+	r.history.Initial = r.config
+	r.settled = true
+	r.setting = s
+	return r
 }
 
 // begin lists the members and starts the spare nodes. If that fails, it returns the result of the injection.
@@ -100,9 +115,11 @@ func (r *reconfiguration) begin(ctx context.Context) (_ nemesis.Installed, _ nem
 	return nil, nemesis.Outcome{}, true
 }
 
-func installReconfiguration(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
+func installReconfiguration(ctx context.Context, s *nemesis.Scene,
+	newPlayer NewPlayer) (nemesis.Installed, nemesis.Outcome) {
 	begun := time.Now()
 	r := newReconfiguration(s)
+	r.newPlayer = newPlayer
 	if installed, outcome, ok := r.begin(ctx); !ok {
 		return installed, outcome
 	}
@@ -208,16 +225,23 @@ func (r *reconfiguration) chooseMovable(ctx context.Context) error {
 	if !r.stopsWhenRemoved() && (rng.IntN(2) == 0 || members > 1) {
 		r.movable[0] = r.scene.Leader
 	}
+	_, err := r.prepareSpares(ctx, spares)
+	return err
+}
+
+// prepareSpares makes new movable nodes, and waits until they can be added. It returns their IDs even after an error.
+func (r *reconfiguration) prepareSpares(ctx context.Context, count int) (ids []string, _ error) {
 	var started []cluster.Node
-	for range spares {
+	for range count {
 		spare, err := r.prepareSpare(ctx)
 		if err != nil {
-			return fmt.Errorf("start a spare node: %w", err)
+			return ids, fmt.Errorf("start a spare node: %w", err)
 		}
 		r.movable = append(r.movable, spare.ID)
+		ids = append(ids, spare.ID)
 		started = append(started, spare)
 	}
-	return r.awaitJoinable(ctx, started)
+	return ids, r.awaitJoinable(ctx, started)
 }
 
 // prepareSpare starts a new node, or only reserves it if its start depends on its membership.
@@ -279,6 +303,13 @@ func (r *reconfiguration) report() nemesis.Outcome {
 	return outcome
 }
 
+// healed returns the evidence for an attempt to heal the fault.
+func (r *reconfiguration) healed() nemesis.Outcome {
+	outcome := r.outcome(nemesis.ResultHealed)
+	outcome.Parts = slices.Clone(r.parts)
+	return outcome
+}
+
 // Rest implements Periodic.
 func (r *reconfiguration) Rest() time.Duration {
 	if r.violation != nil || r.stuck {
@@ -309,7 +340,7 @@ func (r *reconfiguration) recoverCluster(ctx context.Context) error {
 	if err := r.announceMove(ctx); err != nil {
 		return err
 	}
-	if err := r.endFailure(ctx); err != nil {
+	if err := r.failure.End(ctx); err != nil {
 		return err
 	}
 	if err := r.restartExited(ctx); err != nil {
@@ -329,8 +360,8 @@ func (r *reconfiguration) recoverCluster(ctx context.Context) error {
 // restartExited restarts the unmovable nodes that have exited, because the runner restarts none while a fault acts. It
 // still reports the exit, and a node that cannot start.
 func (r *reconfiguration) restartExited(ctx context.Context) error {
-	if r.scripted {
-		return r.scene.RestartExitedLeaders(ctx, r.movable...)
+	if r.setting != alone {
+		return r.scene.RestartExitedLeaders(ctx, slices.Concat(r.movable, r.spared)...)
 	}
 	for _, id := range nemesis.Without(nemesis.IDs(r.Cluster), r.movable...) {
 		if err := r.Revive(ctx, id); err != nil {
@@ -344,16 +375,17 @@ func (r *reconfiguration) restartExited(ctx context.Context) error {
 // its first start.
 func (r *reconfiguration) matchProcess(ctx context.Context, id string) error {
 	member := r.config.Contains(id)
-	if node, running := r.runningNode(id); running && r.stopsWhenRemoved() && r.removeSent[id] && !member {
-		if err := Dismiss(ctx, r.Executor, id, r.Cluster.(cluster.Killer).Kill, true); err != nil {
-			return fmt.Errorf("stop the removed node %s: %w", id, err)
+	if r.stopsWhenRemoved() && r.removeSent[id] && !member {
+		if err := r.wipe(ctx, id); err != nil {
+			return err
 		}
-		r.offline[id] = cluster.Node{ID: id, Address: node.Address, Wiped: node.Wiped + 1}
-		delete(r.removeSent, id)
 	}
-	if member && !r.mayStillChange() {
+	if member && !r.mayStillChange() && !r.awaitsListing(change{membership.Remove, id}) {
 		delete(r.removeSent, id)
 		forbidExit(r.Cluster, id)
+	}
+	if slices.Contains(r.spared, id) {
+		return nil
 	}
 	if _, running := r.runningNode(id); running && member && !r.removeSent[id] {
 		if err := r.Revive(ctx, id); err != nil {
@@ -378,9 +410,45 @@ func (r *reconfiguration) matchProcess(ctx context.Context, id string) error {
 	return r.scene.AwaitResponse(ctx, id)
 }
 
+// wipe kills a node that is no member, and empties its disk, unless it is offline. It keeps its address.
+func (r *reconfiguration) wipe(ctx context.Context, id string) error {
+	node, running := r.runningNode(id)
+	if !running {
+		return nil
+	}
+	if err := Dismiss(ctx, r.Executor, id, r.Cluster.(cluster.Killer).Kill, true); err != nil {
+		return fmt.Errorf("stop the removed node %s: %w", id, err)
+	}
+	r.offline[id] = cluster.Node{ID: id, Address: node.Address, Wiped: node.Wiped + 1}
+	delete(r.removeSent, id)
+	return nil
+}
+
+// Dismiss terminates a node's process by calling end, and deletes the node from the environment. The caller must have
+// verified that the node is not a member.
+func Dismiss(ctx context.Context, m nemesis.Executor, id string, end func(context.Context, string) error,
+	wipe bool) error {
+	state, err := m.Process(ctx, id)
+	if err == nil && state.State != "dead" {
+		err = end(ctx, id)
+	}
+	if err != nil && !errors.Is(err, os.ErrProcessDone) { // it may have exited in the meantime
+		return err
+	}
+	forbidExit(m.Cluster, id)
+	return m.Cluster.(cluster.Grower).Remove(ctx, id, wipe)
+}
+
+// forbidExit ends the permit that a removal has given a node, if that covers any exit.
+func forbidExit(c cluster.Cluster, id string) {
+	if e, can := c.(cluster.ExitExplainer); can && RemovalStops(c) {
+		e.ExpectExit(id, "")
+	}
+}
+
 // start starts an offline node with an empty disk.
 func (r *reconfiguration) start(ctx context.Context, id string) error {
-	if _, err := r.grower.Add(cluster.WithoutAdmission(ctx), id); err != nil {
+	if _, err := r.grower.Add(ctx, id); err != nil {
 		return fmt.Errorf("start %s: %w", id, err)
 	}
 	delete(r.offline, id)
@@ -399,10 +467,10 @@ func (r *reconfiguration) join(ctx context.Context, id string) error {
 // Heal implements Installed. It restores the original members and stops the spare nodes.
 func (r *reconfiguration) Heal(ctx context.Context) nemesis.Outcome {
 	if discard.Raised(ctx) {
-		return r.outcome(nemesis.ResultHealed).Unless(errors.New("the cluster is about to be removed"))
+		return r.healed().Unless(errors.New("the cluster is about to be removed"))
 	}
 	err := r.restore(ctx)
-	outcome := r.outcome(nemesis.ResultHealed)
+	outcome := r.healed()
 	if r.roundError != nil && !errors.Is(r.roundError, liveness.ErrMissed) {
 		outcome.Notes = []string{fmt.Sprintf("A race of %s did not complete: %s.", ConcurrentReconfig,
 			nemesis.SummarizeError(r.roundError))}
@@ -508,6 +576,9 @@ func (r *reconfiguration) dismissSpares(ctx context.Context) error {
 // After an unknown outcome it returns, because a listing may show that the change need not be repeated. That node then
 // comes last, so that the next call continues with the others.
 func (r *reconfiguration) sendToVoters(ctx context.Context, c change) error {
+	if r.awaitsListing(c) {
+		return fmt.Errorf("%s %s was acknowledged, but is not listed yet", c.op, c.member)
+	}
 	candidates := nemesis.Shuffled(r.runningVoters(), r.scene.Rand)
 	if leaders := nemesis.Without(r.scene.View.Leaders(ctx), r.nonMembers()...); len(leaders) > 0 {
 		leader := leaders[len(leaders)-1]
@@ -523,7 +594,21 @@ func (r *reconfiguration) sendToVoters(ctx context.Context, c change) error {
 			break
 		}
 	}
+	if _, offline := r.offline[c.member]; offline && err == nil && c.op == membership.Add && len(r.config.Voters) == 1 {
+		return r.start(ctx, c.member) // no listing has a majority without it
+	}
 	return err
+}
+
+// request repeats a change until done is true of the members. It starts and stops no node.
+func (r *reconfiguration) request(ctx context.Context, c change, done func(membership.Config) bool) error {
+	return nemesis.Eventually(ctx, nemesis.ProofPause, func() error {
+		failure := r.sendToVoters(ctx, c)
+		if err := r.settle(ctx); err != nil || done(r.config) {
+			return err
+		}
+		return cmp.Or(failure, fmt.Errorf("it was acknowledged, but the cluster has %s", r.config))
+	})
 }
 
 // nextChangeToward returns the next request that leads to the given voters, or the zero change. Other members that

@@ -57,12 +57,17 @@ func (r *reconfiguration) replaceAtOnce(ctx context.Context, removed []string, s
 	_ = r.send(ctx, 0, r.scene.Leader, changes...) // moveTo does whatever is left
 }
 
-// moveTo changes one member at a time until the given nodes are the voters, and all of them run.
+// moveTo is like reach, but gives up after the time that the nodes may take to start.
 func (r *reconfiguration) moveTo(ctx context.Context, voters []string) error {
 	traits := cluster.TraitsOf(r.Cluster)
 	start := max(nemesis.StartTime, traits.Start) + traits.Restart(len(voters))
 	ctx, cancel := context.WithTimeout(ctx, min(start, Patience/2)+2*r.failover)
 	defer cancel()
+	return r.reach(ctx, voters)
+}
+
+// reach changes one member at a time until the given nodes are the voters, and all of them have been started.
+func (r *reconfiguration) reach(ctx context.Context, voters []string) error {
 	err := nemesis.Eventually(ctx, nemesis.ProofPause, func() error {
 		for {
 			if err := r.recoverCluster(ctx); err != nil || r.violation != nil {

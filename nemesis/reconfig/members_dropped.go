@@ -5,52 +5,42 @@ import (
 	"slices"
 	"time"
 
-	"coup/cluster"
 	"coup/history/membership"
-	"coup/nemesis"
 )
 
-// An acknowledgment is a membership change that the system has acknowledged. It is not sent again before it is due,
-// because a repetition would hide that it was dropped.
-type acknowledgment struct {
-	request membership.Request
-	due     time.Time
+// acknowledgments finds the changes that a system has acknowledged, but dropped. The membership checker cannot if only
+// a majority lists the members, or if the change shows before all voters have denied it for staleTime.
+type acknowledgments struct {
+	awaited *membership.Request // the latest acknowledged change, until a listing shows it or it is overdue
+	dropped []string            // see Outcome.DroppedChanges
 }
 
-// expectListing requires that a listing shows an acknowledged change. It does not if an earlier command may still undo
+// expectListing requires that a listing shows an acknowledged change. It does not if an earlier request may still undo
 // the change, or if the system may acknowledge an addition before the node votes.
-func (r *activeChange) expectListing(request membership.Request) {
-	features := Features(r.Cluster)
-	provisional := request.Op == membership.Add && (!features.LinearizableList || features.Defers || features.JoinsOnStart)
-	if !provisional && time.Now().After(r.pending) {
-		r.acknowledged = &acknowledgment{request, time.Now().Add(PendingTime + cluster.TraitsOf(r.Cluster).Failover)}
+func (a *adminClients) expectListing(request membership.Request) {
+	f := a.features
+	provisional := request.Op != membership.Remove && (!f.LinearizableList || f.Defers || f.JoinsOnStart)
+	if a.awaited = nil; !provisional && !a.mayStillChange() {
+		a.awaited = &request
 	}
 }
 
-// awaitsListing compares the acknowledged change with r.members, which were requested at a time. It reports whether
-// that change is the wanted one, and may still show. Otherwise it forgets the change, or records it as dropped.
-func (r *activeChange) awaitsListing(id string, member bool, listed time.Time) bool {
-	a := r.acknowledged
-	if a == nil {
-		return false
-	}
-	adds := a.request.Op == membership.Add
-	switch {
-	case slices.Contains(r.members, a.request.Member) == adds:
-	case listed.After(a.due):
-		r.dropped = append(r.dropped, fmt.Sprintf("%s acknowledged the request to %s %s, but %v later %s listed the "+
-			"members %v", a.request.Node, a.request.Op, a.request.Member,
-			(r.scene.Elapsed()-a.request.Return).Round(time.Second), r.lister, r.members))
-	case a.request.Member == id && adds == member:
-		return true
-	}
-	r.acknowledged = nil
-	return false
+// awaitsListing reports whether a change must not be sent again yet, because that would hide that it was dropped.
+func (k *acknowledgments) awaitsListing(c change) bool {
+	return k.awaited != nil && c == change{k.awaited.Op, k.awaited.Member}
 }
 
-// withDropped moves the dropped changes into an outcome.
-func (r *activeChange) withDropped(o nemesis.Outcome) nemesis.Outcome {
-	o.DroppedChanges = append(o.DroppedChanges, r.dropped...)
-	r.dropped = nil
-	return o
+// compareAcknowledged forgets the awaited change if a listing shows it, and records it as dropped if it is overdue.
+func (a *adminClients) compareAcknowledged(listing membership.Request) {
+	r := a.awaited
+	if r == nil {
+		return
+	}
+	if slices.Contains(listing.Listed.Voters, r.Member) == (r.Op != membership.Remove) {
+		a.awaited = nil
+	} else if waited := listing.Invoke - r.Return; waited > PendingTime+a.failover {
+		a.dropped = append(a.dropped, fmt.Sprintf("%s acknowledged the request to %s %s, but %v later %s listed the "+
+			"members %v", r.Node, r.Op, r.Member, waited.Round(time.Second), listing.Node, listing.Listed.Voters))
+		a.awaited = nil
+	}
 }

@@ -2,8 +2,7 @@ package reconfig_test
 
 import (
 	"context"
-	"math/rand/v2"
-	"slices"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,39 +10,53 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/nemesis"
-	"coup/nemesis/catalogue"
+	"coup/history/membership"
 )
 
 func TestADroppedRemovalIsRecorded(t *testing.T) {
 	for name, c := range map[string]struct {
-		ignored int // the first removals, which are only acknowledged
-		delay   time.Duration
-		dropped bool
+		style    string
+		ignored  int // the first removals, which are only acknowledged
+		delay    time.Duration
+		silent   bool // a follower lists nothing, so that no listing can be checked
+		dropped  bool
+		violates bool
 	}{
-		"at once":        {},
-		"late":           {delay: 3 * time.Second},
-		"dropped once":   {ignored: 1, dropped: true},
-		"always dropped": {ignored: 1000, dropped: true},
+		"at once":                      {style: "linearizable"},
+		"late":                         {style: "stale", delay: 3 * time.Second},
+		"late, although linearizable":  {style: "linearizable", delay: 3 * time.Second, violates: true},
+		"too late":                     {style: "stale", delay: 8 * time.Second, dropped: true},
+		"dropped once":                 {style: "stale", ignored: 1, dropped: true, violates: true},
+		"dropped once, linearizable":   {style: "linearizable", ignored: 1, violates: true},
+		"dropped once, by a majority":  {style: "stale", ignored: 1, silent: true, dropped: true},
+		"always dropped":               {style: "stale", ignored: 1000, dropped: true, violates: true},
+		"always dropped, linearizable": {style: "linearizable", ignored: 1000, violates: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newMemberStore(t, 3, "linearizable", "", 1)
-			remove, requests := s.server.Membership.Remove, 0
-			s.server.Membership.Remove = func(ctx context.Context, at, member cluster.Node) error {
-				if requests++; requests > c.ignored {
+			s := newMemberStore(t, 5, c.style, "", 1)
+			s.listingLag, s.tick = 0, time.Microsecond
+			api := s.server.Membership
+			remove, requests := api.Remove, 0
+			api.Remove = func(ctx context.Context, at, member cluster.Node) error {
+				switch requests++; {
+				case requests <= c.ignored:
+				case requests > c.ignored+1 || c.delay == 0:
+					return remove(ctx, at, member)
+				default:
 					time.AfterFunc(c.delay, func() { _ = remove(context.WithoutCancel(ctx), at, member) })
 				}
 				return nil
 			}
-			fault, _ := catalogue.Find("remove-leader")
-			active, installed := fault.Install(t.Context(), s, s, rand.New(rand.NewPCG(1, 1)))
-			var healed nemesis.Outcome
-			if active != nil {
-				healed = active.Heal(t.Context())
+			api.List = func(ctx context.Context, at cluster.Node) (voters, learners []string, err error) {
+				if c.silent && at.ID == "n5" {
+					return nil, nil, errors.New("timeout")
+				}
+				return s.list(ctx, at)
 			}
-			dropped := slices.Concat(installed.DroppedChanges, healed.DroppedChanges)
-			require.Equal(t, c.dropped, len(dropped) > 0, "%s: %v", name, dropped)
-			time.Sleep(time.Hour) // of virtual time
+			_, last := s.hold("remove-leader", 1)
+			require.Equal(t, c.dropped, len(last.DroppedChanges) > 0, "%s: %v", name, last.DroppedChanges)
+			violates := last.Membership != nil && errors.As(last.Membership.Check(), new(*membership.Violation))
+			require.Equal(t, c.violates, violates, name)
 		})
 	}
 }

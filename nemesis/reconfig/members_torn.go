@@ -16,6 +16,7 @@ var TornJoin = nemesis.Fault{
 	Class:   nemesis.ClassOther, OnRequest: true, KeepsQuorum: true, Minimum: 3, RealNodes: true,
 	Halts: true, Patience: 2 * primitive.TearTime, Systems: "etcd, nats, hashicorp", Evidence: []nemesis.Evidence{nemesis.OfDeath},
 	Uses:  []nemesis.Ability{nemesis.ToLosePower, toReplace, nemesis.ToGrow, nemesis.ToKill},
+	Takes: []nemesis.Resource{memberList},
 	Proof: "the new node is dead; after healing, it is running and a majority reports it as a member",
 	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		replaced, outcome := changeMembers(ctx, s, emptyDisk)
@@ -23,7 +24,7 @@ var TornJoin = nemesis.Fault{
 			return replaced, outcome
 		}
 		node := outcome.Targets[0]
-		_, err := s.Cluster.(cluster.Grower).Add(ctx, node)
+		err := replaced.(*heldChange).startEmpty(ctx, node)
 		if err == nil {
 			b := &primitive.BrokenDisk{Broken: primitive.BrokenNode(s, node)}
 			outcome.Processes, err = b.Tear(ctx, s.Rand, "")

@@ -251,17 +251,6 @@ func (t *trial) whileSpareRuns(ctx context.Context, do func(context.Context) err
 	return err
 }
 
-// request repeats a change of the spare node until done is true of the members.
-func (t *trial) request(ctx context.Context, op membership.Op, done func(membership.Config) bool) error {
-	return nemesis.Eventually(ctx, nemesis.ProofPause, func() error {
-		failure := t.sendToVoters(ctx, change{op, t.spare})
-		if err := t.settle(ctx); err != nil || done(t.config) {
-			return err
-		}
-		return cmp.Or(failure, fmt.Errorf("it was acknowledged, but the cluster has %s", t.config))
-	})
-}
-
 func requestRemedy(name string) string {
 	return "make the client's " + name + " succeed at the leader, and return once the change is committed"
 }
@@ -273,7 +262,7 @@ func (t *trial) tryAdding(ctx context.Context, op membership.Op) bool {
 	if op == membership.Demote {
 		name, done = "demote-member", func(c membership.Config) bool { return slices.Contains(c.Learners, t.spare) }
 	}
-	err := t.whileSpareRuns(ctx, func(ctx context.Context) error { return t.request(ctx, op, done) })
+	err := t.whileSpareRuns(ctx, func(ctx context.Context) error { return t.request(ctx, change{op, t.spare}, done) })
 	return t.step(name, detail, err, requestRemedy(name))
 }
 
@@ -350,7 +339,8 @@ func (t *trial) tryRoles(ctx context.Context) bool {
 func (t *trial) tryRemoval(ctx context.Context) bool {
 	bounded, cancel := context.WithTimeout(ctx, trialTime+2*t.failover)
 	defer cancel()
-	err := t.request(bounded, membership.Remove, func(c membership.Config) bool { return !c.Contains(t.spare) })
+	removed := func(c membership.Config) bool { return !c.Contains(t.spare) }
+	err := t.request(bounded, change{membership.Remove, t.spare}, removed)
 	if err != nil {
 		t.report(TrialStep{"remove-member", cluster.SummarizeOutput(nemesis.ErrorText(err)), requestRemedy("remove-member")})
 		return false
@@ -430,9 +420,8 @@ func (t *trial) tryRejoining(ctx context.Context) bool {
 
 // discardSpare kills the spare node before it removes it, because a broken one may keep the members from agreeing.
 func (t *trial) discardSpare(ctx context.Context) error {
-	kill := t.Cluster.(cluster.Killer).Kill
 	if _, exited := t.spareExit(); !exited {
-		_ = kill(ctx, t.spare) // Dismiss tries again
+		_ = t.Cluster.(cluster.Killer).Kill(ctx, t.spare) // wipe tries again
 	}
 	err := t.ProveWithin(ctx, trialTime+2*t.failover, func(ctx context.Context) error {
 		for _, node := range slices.Concat(nemesis.Without(t.scene.View.Leaders(ctx), t.spare), t.original) {
@@ -448,9 +437,6 @@ func (t *trial) discardSpare(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%s could not be removed: %w", t.spare, err)
 	}
-	node, _ := t.runningNode(t.spare)
-	// It keeps its address, because a pending request may add it.
-	t.offline[t.spare] = cluster.Node{ID: node.ID, Address: node.Address, Wiped: node.Wiped + 1}
 	t.movable = nil
-	return Dismiss(ctx, t.Executor, t.spare, kill, true)
+	return t.wipe(ctx, t.spare)
 }

@@ -51,7 +51,6 @@ func (t *trial) wipeSpare(ctx context.Context) error {
 	}
 	err := t.discardSpare(ctx)
 	t.movable = []string{t.spare}
-	delete(t.removeSent, t.spare) // or recoverCluster would wipe its next process too
 	return err
 }
 

@@ -33,6 +33,7 @@ var OldCopy = nemesis.Fault{
 	Evidence: []nemesis.Evidence{nemesis.OfDeath, nemesis.OfDamage, nemesis.OfMembers},
 	Proof: "before the node restarts, a majority reports its removal, and its files match the copy and differ from " +
 		"their previous contents; after healing, the original membership is restored",
+	Takes: []nemesis.Resource{memberList},
 	Suits: primitive.CopiesDisks("old-copy"),
 	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		if own := nemesis.SystemDamages(s.Cluster); own != nil {
@@ -56,13 +57,13 @@ var OldCopy = nemesis.Fault{
 		if err != nil {
 			return o, outcome.Unless(err)
 		}
-		o.removed, outcome = changeMembers(ctx, s, func([]string, string, nemesis.Rand) Change {
+		removed, outcome := changeMembers(ctx, s, func([]string, string, nemesis.Rand) Change {
 			return Change{Remove: []string{node}, Wipe: true, Stay: true}
 		})
 		if outcome.Result != nemesis.ResultInstalled {
-			return o.removed, outcome
+			return removed, outcome
 		}
-		o.stays = true
+		o.removed, o.stays = removed.(*heldChange), true
 		err = o.setBack(ctx, copied, &outcome)
 		return o, outcome.Unless(err)
 	},
@@ -74,8 +75,8 @@ type outdated struct {
 	scene   *nemesis.Scene
 	disk    cluster.DiskCopier
 	node    string
-	removed nemesis.Installed // nil until the node has been removed
-	stays   bool              // the node and its old disk have not been deleted yet
+	removed *heldChange // nil until the node has been removed
+	stays   bool        // the node and its old disk have not been deleted yet
 	damage  *nemesis.Damage
 }
 
@@ -119,7 +120,7 @@ func (o *outdated) setBack(ctx context.Context, copied string, outcome *nemesis.
 	}
 	outcome.Damage, o.damage = d, d
 	o.disk.ExpectExit(o.node, cluster.AnyExit)
-	return o.disk.Restart(ctx, o.node)
+	return o.removed.endKill(func() error { return o.disk.Restart(ctx, o.node) })
 }
 
 // digest returns the SHA-256 of the names and contents of all of the node's files. The node must be dead.
@@ -158,7 +159,7 @@ func (o *outdated) Heal(ctx context.Context) nemesis.Outcome {
 		}
 	}
 	if o.stays {
-		if err := Dismiss(ctx, o.Executor, o.node, o.disk.Kill, true); err != nil {
+		if err := o.removed.r.wipe(ctx, o.node); err != nil {
 			return outcome.Unless(err)
 		}
 		o.disk.ExpectExit(o.node, "")

@@ -112,7 +112,7 @@ func TestAnOldCopyIsForRemovedNodes(t *testing.T) {
 		{"as it should be", func(*club) {}, nemesis.ResultInstalled, ""},
 		{"nothing was written since", func(c *club) { c.idle = true }, nemesis.ResultIndeterminate, "the same as its latest files"},
 		{"the copy is not put back", func(c *club) { c.keeps = true }, nemesis.ResultIndeterminate, "does not hold the copy"},
-		{"the node stays a member", func(c *club) { c.deaf = true }, nemesis.ResultSkipped, "the members are still"},
+		{"the node stays a member", func(c *club) { c.deaf = true }, nemesis.ResultIndeterminate, "is a voter"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for seed := range uint64(4) {

@@ -8,7 +8,8 @@ import (
 	"coup/nemesis"
 )
 
-// This file tracks the requests with an unknown outcome, which may take effect for [PendingTime].
+// PendingTime is how long a request with an unknown outcome may still take effect.
+const PendingTime = 5 * time.Second
 
 // StragglerWait returns how long a fault must wait before it changes the members.
 func StragglerWait(s *nemesis.Scene) time.Duration {

@@ -1,5 +1,5 @@
 // Package reconfig changes and restores the members of a cluster: one at a time, in races between admin clients, and on
-// behalf of scripts. It records each request for the membership checker.
+// behalf of scripts. One driver sends all requests, and records each for the membership checker.
 package reconfig
 
 import (
@@ -14,23 +14,28 @@ import (
 // [installReconfiguration] injects it, and chooses the races.
 const ConcurrentReconfig = "concurrent-reconfig"
 
-// Concurrent is the fault [ConcurrentReconfig].
-var Concurrent = nemesis.Fault{
-	Name:    ConcurrentReconfig,
-	Summary: "send conflicting membership changes to several nodes at once, and kill, pause or partition the leader",
-	Details: "Two or three admin clients add, promote and remove members at once. coup checks the requests and " +
-		"the member listings as one linearizable object: an acknowledged change is never lost, and a refused change " +
-		"never takes effect.",
-	Proof: "the cluster served with only a majority of changed voters; changes overlapped, one was acknowledged, and " +
-		"the leader failed while one was in flight; after healing, the original members are listed and no other node runs",
-	Affects: nemesis.SomeTargets, Races: true,
-	Class: nemesis.ClassMembership, Groups: []string{"membership"}, Minimum: 3, RealNodes: true,
-	Systems: "any system with a membership API",
-	Uses: []nemesis.Ability{nemesis.ToGrow, toReconfigure, nemesis.ToKill, nemesis.ToCut, nemesis.ToFreeze,
-		nemesis.RoomForOne},
-	Takes: nemesis.ClaimEverything, Patience: Patience,
-	Strategy: "reconfiguration",
-	Do:       installReconfiguration,
+// Concurrent returns the fault [ConcurrentReconfig]. It generates a script for each race, which a new player plays.
+func Concurrent(newPlayer NewPlayer) nemesis.Fault {
+	return nemesis.Fault{
+		Name:    ConcurrentReconfig,
+		Summary: "send conflicting membership changes to several nodes at once, and kill, pause or partition the leader",
+		Details: "Two or three admin clients add, promote and remove members at once. coup checks the requests and " +
+			"the member listings as one linearizable object: an acknowledged change is never lost, and a refused change " +
+			"never takes effect. Each race is a generated script, and the steps are those of a typical one.",
+		Proof: "the cluster served with only a majority of changed voters; changes overlapped, one was acknowledged, and " +
+			"the leader failed while one was in flight; after healing, the original members are listed and no other node runs",
+		Steps:   typicalRace(),
+		Affects: nemesis.SomeTargets, Races: true,
+		Class: nemesis.ClassMembership, Groups: []string{"membership"}, Minimum: 3, RealNodes: true,
+		Systems: "any system with a membership API",
+		Uses: []nemesis.Ability{nemesis.ToGrow, toReconfigure, nemesis.ToKill, nemesis.ToCut, nemesis.ToFreeze,
+			nemesis.RoomForOne},
+		Takes: nemesis.ClaimEverything, Patience: Patience,
+		Strategy: "reconfiguration",
+		Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
+			return installReconfiguration(ctx, s, newPlayer)
+		},
+	}
 }
 
 func toReconfigure(c cluster.Cluster) error {

@@ -36,10 +36,12 @@ type memberStore struct {
 	t      *testing.T
 	server *systems.Server
 	bug    string
+	began  time.Time
 
 	listingLag           time.Duration // how long a listing that is not linearizable misses a change
 	refusesWithoutQuorum bool
 	catchUp              time.Duration // how long the followers lag after a partition
+	tick                 time.Duration // passes before each request, which would otherwise overlap the previous one
 
 	// intercept, unless nil, sees each change first, and may answer it with an error.
 	intercept func(at string) error
@@ -76,7 +78,7 @@ var memberStyles = map[string]func(*systems.Membership){
 
 func newMemberStore(t *testing.T, nodes int, style, bug string, seed uint64) *memberStore {
 	s := &memberStore{Cluster: fakecluster.New(nodes), t: t, bug: bug, rng: rand.New(rand.NewPCG(seed, 7)),
-		members: map[string]bool{}, leader: "n1", made: nodes, listingLag: 2 * time.Second}
+		members: map[string]bool{}, leader: "n1", made: nodes, listingLag: 2 * time.Second, began: time.Now()}
 	for i, n := range s.Present {
 		s.members[n.ID], s.Present[i] = true, nodeNamed(n.ID)
 	}
@@ -105,7 +107,11 @@ func nodeNamed(id string) cluster.Node {
 
 func (s *memberStore) Software() cluster.Software { return s.server }
 
+// Elapsed implements nemesis.RunClock.
+func (s *memberStore) Elapsed() time.Duration { return time.Since(s.began) }
+
 func (s *memberStore) Nodes() []cluster.Node {
+	time.Sleep(s.tick)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.Present)
@@ -364,9 +370,18 @@ func TestConcurrentReconfigPassesACorrectSystem(t *testing.T) {
 
 					events := []nemesis.Event{
 						{ID: 1, Fault: reconfig.ConcurrentReconfig, Phase: nemesis.Install, Outcome: installed},
-						{ID: 1, Fault: reconfig.ConcurrentReconfig, Phase: nemesis.Heal, Outcome: healed},
+						{ID: 1, Fault: reconfig.ConcurrentReconfig, Phase: nemesis.Heal, End: s.Elapsed(), Outcome: healed},
 					}
 					require.Empty(t, proof.Examine(events, proof.Run{Members: before}))
+					for i := range healed.Parts {
+						proven := healed.Parts[i].Install
+						require.Equal(t, nemesis.ResultInstalled, proven.Result)
+						require.Equal(t, nemesis.ResultHealed, healed.Parts[i].Heal.Result)
+						healed.Parts[i].Install.Probes, healed.Parts[i].Install.Processes = nil, nil
+						require.NotEmpty(t, proof.Examine(events, proof.Run{Members: before}), "action %d has no proof", i)
+						healed.Parts[i].Install = proven
+					}
+					require.GreaterOrEqual(t, len(healed.Parts), len(all.Failures))
 					installed.Membership.Failures = nil
 					require.NotEmpty(t, proof.Examine(events, proof.Run{Members: before}), "no leader failure is recorded")
 				})
@@ -381,6 +396,23 @@ func TestInjectionSucceedsIfAPartitionedLeaderRefusesChanges(t *testing.T) {
 		s.refusesWithoutQuorum = true
 		installed, _, _ := s.run(1, 0)
 		require.Equal(t, nemesis.ResultInstalled, installed.Result, installed.Reason)
+	})
+}
+
+// Catches leader failures whose times count from their race, so that they seem to interrupt no request.
+func TestInjectionNeedsNoClockOfARun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer time.Sleep(time.Hour)
+		s := newMemberStore(t, 5, "linearizable", "", 1)
+		fault, _ := catalogue.Find(reconfig.ConcurrentReconfig)
+		view := struct {
+			nemesis.View
+			nemesis.Observer
+		}{s, s}
+		_, installed := fault.Install(t.Context(), s, view, rand.New(rand.NewPCG(1, 1)))
+		require.Equal(t, nemesis.ResultInstalled, installed.Result, installed.Reason)
+		failures, requests := installed.Membership.Failures, installed.Membership.Requests
+		require.Equal(t, requests[len(requests)-1].Invoke, failures[len(failures)-1].Healed, "the last restart")
 	})
 }
 
@@ -409,12 +441,19 @@ func TestInjectionAloneKillsPausesAndPartitionsTheLeader(t *testing.T) {
 	}
 }
 
+// splitOfMajorities returns the index of the first partition that lasts for an election.
+func splitOfMajorities(h *membership.History) int {
+	return slices.IndexFunc(h.Failures, func(f membership.Failure) bool {
+		return f.Kind == "partitioned" && f.Healing-f.End > 500*time.Millisecond
+	})
+}
+
 func TestInjectionSeparatesTheOldMajorityFromTheNewOne(t *testing.T) {
 	for seed := range uint64(10) {
 		synctest.Test(t, func(t *testing.T) {
 			installed, _, _ := newMemberStore(t, 5, "joint", "", seed).run(seed, 0)
 			h := installed.Membership
-			cut := h.Failures[slices.IndexFunc(h.Failures, func(f membership.Failure) bool { return f.Kind == "partitioned" })]
+			cut := h.Failures[splitOfMajorities(h)]
 			var before, removed []string
 			for _, r := range h.Requests {
 				if r.Listed != nil && r.Return <= cut.Start {
@@ -449,11 +488,13 @@ func TestOnlyAFollowerThatHasCaughtUpInheritsAChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newMemberStore(t, 5, "joint", "", 1)
 		s.catchUp = 2 * time.Second
-		installed, _, _ := s.run(1, 0)
-		failures := installed.Membership.Failures
-		i := slices.IndexFunc(failures, func(f membership.Failure) bool { return f.Cut.Favored != "" })
-		require.Positive(t, i)
-		require.GreaterOrEqual(t, failures[i].Cut.Start-failures[i-1].Healing, s.catchUp, "in virtual time")
+		_, healed, _ := s.run(1, 0)
+		i := slices.IndexFunc(healed.Parts, func(a nemesis.ScriptAction) bool { return a.Install.Fault == "pause" })
+		previous, cut, star := healed.Parts[i-2], healed.Parts[i-1], healed.Parts[i+1]
+		require.GreaterOrEqual(t, cut.Install.Start-previous.Heal.Start, s.catchUp, "in virtual time")
+		heir := nemesis.Without(cut.Install.Targets, star.Install.Targets...)
+		require.Len(t, heir, 1)
+		require.Less(t, cut.Heal.End, star.Heal.Start, "the others reach the heir before they reach each other")
 	})
 }
 
@@ -462,11 +503,43 @@ func TestInjectionRestartsALeaderThatCouldNotCommitARemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		installed, _, _ := newMemberStore(t, 5, "joint", "", 1).run(1, 0)
 		failures := installed.Membership.Failures
-		i := slices.IndexFunc(failures, func(f membership.Failure) bool { return f.Kind == "partitioned" })
+		i := splitOfMajorities(installed.Membership)
 		split, kill := failures[i], failures[i+1]
 		require.Equal(t, "killed", kill.Kind)
 		require.Equal(t, split.Node, kill.Node)
 		require.LessOrEqual(t, kill.End, split.Healing)
+	})
+}
+
+// unstartable is a store whose killed nodes cannot be restarted. It cancels the injection at the first kill.
+type unstartable struct {
+	*memberStore
+	cancel func()
+}
+
+func (s unstartable) Kill(ctx context.Context, id string) error {
+	defer s.cancel()
+	return s.memberStore.Kill(ctx, id)
+}
+
+func (unstartable) Restart(context.Context, string) error { return errors.New("no such file") }
+
+func TestARaceEndsItsPartitionAlthoughTheLeaderCannotRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer time.Sleep(time.Hour)
+		ctx, cancel := context.WithCancel(t.Context())
+		s := unstartable{newMemberStore(t, 5, "linearizable", "", 1), func() {
+			cancel()
+			synctest.Wait()
+		}}
+		fault, _ := catalogue.Find(reconfig.ConcurrentReconfig)
+		active, _ := fault.Install(ctx, s, s, rand.New(rand.NewPCG(1, 1)))
+		healed := active.Heal(t.Context())
+		require.Equal(t, nemesis.ResultNotHealed, healed.Result)
+		require.Len(t, healed.Parts, 2, "the partition and the kill")
+		for link, cut := range s.Cuts {
+			require.False(t, cut, link)
+		}
 	})
 }
 

@@ -48,7 +48,6 @@ const (
 type roleStore struct {
 	*memberStore
 	defect string
-	began  time.Time
 	missed []liveness.Goal
 	// affected holds the nodes in which the defect has been triggered. It is guarded by mu.
 	affected    map[string]bool
@@ -64,7 +63,7 @@ type roleStore struct {
 }
 
 func newRoleStore(t *testing.T, nodes int, style, defect string, seed uint64) *roleStore {
-	s := &roleStore{memberStore: newMemberStore(t, nodes, style, "", seed), defect: defect, began: time.Now(),
+	s := &roleStore{memberStore: newMemberStore(t, nodes, style, "", seed), defect: defect,
 		affected: map[string]bool{}, elections: map[string]int{}}
 	api := s.server.Membership
 	api.Transfer = s.transfer

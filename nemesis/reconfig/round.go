@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -45,8 +44,8 @@ func (r *reconfiguration) round(ctx context.Context, s membershipRace) error {
 	}
 	var clients sync.WaitGroup
 	r.clients = 0
-	err := r.play(ctx, s, leader, &clients)
-	unhealed := r.endFailure(ctx)
+	err := r.race(ctx, s, leader, &clients)
+	unhealed := r.failure.End(ctx)
 	healed := time.Now()
 	clients.Wait()
 	r.extendPending(healed)
@@ -56,7 +55,7 @@ func (r *reconfiguration) round(ctx context.Context, s membershipRace) error {
 	if unrecovered := r.recoverCluster(ctx); unrecovered != nil {
 		return errors.Join(unrecovered, err)
 	}
-	if s.failure == leaderKilled || s == splitMajorities {
+	if s.failure == crashLeader || s == splitMajorities {
 		r.listAtRestarted(ctx, leader)
 	}
 	return cmp.Or(r.holdIfStuck(ctx), err)
@@ -108,7 +107,8 @@ func (r *reconfiguration) restartLeader(ctx context.Context) error {
 	if leader == "" || r.stopsWhenRemoved() && r.removeSent[leader] { // it may exit at any moment
 		return nil
 	}
-	if err := errors.Join(r.fail(ctx, leaderKilled, leader, nil, nil), r.recoverCluster(ctx)); err != nil {
+	unkilled := r.beginRace(ctx, []string{leader}).play(ctx, crashLeader)
+	if err := errors.Join(unkilled, r.recoverCluster(ctx)); err != nil {
 		return err
 	}
 	r.listAtRestarted(ctx, leader)
@@ -134,190 +134,20 @@ func (r *reconfiguration) listAtRestarted(ctx context.Context, node string) {
 	})
 }
 
-// A wave is a set of concurrent requests.
-type wave struct {
-	requests []request
-	leader   string
-	others   []string      // the followers that get all requests but the first
-	delay    time.Duration // before the first request
-	spacing  time.Duration // between two requests
-}
-
-// appendTime is how long a leader that cannot commit gets to append one request before the next arrives.
-const appendTime = 40 * time.Millisecond
-
-// floodAppends is how many times as long it gets for a few large writes.
-const floodAppends = 4
-
-// play starts the clients of one round and injects its failure, which it leaves active.
-func (r *reconfiguration) play(ctx context.Context, s membershipRace, leader string, clients *sync.WaitGroup) error {
-	first := wave{requests: r.chooseRequests(s.aim, leader), leader: leader,
-		others: nemesis.Shuffled(nemesis.Without(r.runningVoters(), leader), r.scene.Rand)}
-	// Both waves are chosen now, because the clients update the state that the choice depends on.
-	later := r.chooseRequests(anyChange, leader)
-	if r.features.JoinsOnStart {
-		later = first.requests
-	}
-	if len(first.requests) == 0 {
-		nemesis.Pause(ctx, time.Second)
-		return nil
-	}
-	if !s.cutFirst && s.failure == "" {
-		r.startWave(ctx, clients, first)
-		return nil
-	}
-	side := r.leaderSide(s, leader, first.requests)
-	if s.inherits || s == splitMajorities {
-		r.awaitFollower(ctx, side)
-	}
-	inject := r.race
-	if s.cutFirst {
-		inject = r.holdOpen
-	}
-	begun := time.Now()
-	if err := inject(ctx, s, side, first, clients); err != nil {
-		return err
-	}
-	if s.failure == leaderKilled || s.failure == leaderPaused {
-		side = []string{leader}
-	}
-	r.changeAtSuccessor(ctx, s, side, later, clients)
-	if s != splitMajorities || len(side) == 1 {
-		return nil
-	}
-	// The leader steps down first, so its side needs twice as long to elect.
-	nemesis.Pause(ctx, min(time.Since(begun), time.Second+r.failover))
-	if !r.hasFollower(side) {
-		return nil // only the leader can show how a running node rolls the change back
-	}
-	cut, _ := r.failure.Now.(*nemesis.Partition)
-	return r.fail(ctx, leaderKilled, leader, side, cut)
-}
-
-// hasFollower reports whether the second node of a leader's side is a voter.
-func (r *reconfiguration) hasFollower(side []string) bool {
-	return len(side) > 1 && slices.Contains(r.config.Voters, side[1])
-}
-
-// awaitFollower lets the follower on a leader's side recover from the previous race. While it lags, it neither receives
-// the change nor can win an election.
-func (r *reconfiguration) awaitFollower(ctx context.Context, side []string) {
-	if !r.hasFollower(side) {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, nemesis.ElectionWait+r.failover)
-	defer cancel()
-	_ = r.scene.AwaitCaughtUp(ctx, side[1]) // the race still fails the leader
-}
-
-// race injects the failure at about the time of the requests. Injection takes time, so it starts up to that much
-// before them, or slightly after them.
-func (r *reconfiguration) race(ctx context.Context, s membershipRace, side []string, w wave,
-	clients *sync.WaitGroup) error {
-	offset := nemesis.DrawTime(r.scene.Rand, -r.lead[s.failure], 15*time.Millisecond)
-	w.delay = max(0, -offset)
-	r.startWave(ctx, clients, w)
-	nemesis.Pause(ctx, max(0, offset))
-	return r.fail(ctx, s.failure, w.leader, side, nil)
-}
-
-// holdOpen partitions the leader's side before it sends the requests. A further failure replaces that partition, so
-// that a follower that received the leader's last entries can win the election.
-func (r *reconfiguration) holdOpen(ctx context.Context, s membershipRace, side []string, w wave,
-	clients *sync.WaitGroup) error {
-	begun := r.now()
-	cut, err := r.cut(ctx, side)
-	if err != nil {
-		return err
-	}
-	ended := r.now()
-	w.spacing = appendTime
-	if s.aim != anyChange {
-		w.others = nil // most followers could not forward a request
-	}
-	r.startWave(ctx, clients, w)
-	appends := len(w.requests)
-	if writer, writes := r.scene.View.(liveness.Writer); writes && s.inherits && r.hasFollower(side) {
-		// The successor must then send the old entries in several messages, and commit none of them before its own.
-		appends = max(appends, floodAppends)
-		clients.Go(func() {
-			nemesis.Pause(ctx, appendTime/2)
-			writer.FloodBytes(ctx, w.leader)
-		})
-	}
-	nemesis.Pause(ctx, time.Duration(appends)*appendTime)
-	if s.failure == "" {
-		return r.provePartition(ctx, cut, w.leader, begun, ended)
-	}
-	if err := r.fail(ctx, s.failure, w.leader, side, cut); err != nil {
-		return err
-	}
-	before := membership.Cut{Side: strings.Join(side, " "), Start: begun}
-	if s.inherits && r.hasFollower(side) {
-		before.Favored = side[1]
-		err = r.favor(ctx, cut, side[1])
-	} else {
-		err = cut.Restore(ctx, cut.Left)
-	}
-	before.End = r.now()
-	r.recordCut(before)
-	return err
-}
-
-// changeAtSuccessor usually waits for a new leader outside the failed side, and sends it requests while those of the
-// old leader are still undecided.
-func (r *reconfiguration) changeAtSuccessor(ctx context.Context, s membershipRace, side []string, requests []request,
-	clients *sync.WaitGroup) {
-	rng := r.scene.Rand
-	leader := side[0]
-	rest := nemesis.Shuffled(nemesis.Without(r.runningVoters(), side...), rng)
-	if 2*len(rest) <= len(r.config.Voters) || s.aim == anyChange && rng.IntN(5) == 0 {
-		nemesis.Pause(ctx, nemesis.DrawTime(rng, 50*time.Millisecond, 300*time.Millisecond))
-		return
-	}
-	successor := r.awaitLeader(ctx, leader)
-	if successor == "" {
-		return
-	}
-	if r.stopsWhenRemoved() {
-		requests = slices.DeleteFunc(slices.Clone(requests), func(q request) bool { return q[0].member == successor })
-	}
-	// The listing shows a lost change before the second wave can repeat it.
-	r.startListing(ctx, clients, successor)
-	if s != splitMajorities { // a new configuration would replace the one that the old leader must roll back
-		r.startWave(ctx, clients, wave{requests: requests, leader: successor, others: nemesis.Without(rest, successor)})
-	}
-	nemesis.Pause(ctx, nemesis.DrawTime(rng, 200*time.Millisecond, 400*time.Millisecond))
-	if s.failure != leaderKilled { // the old leader must not serve a linearizable listing without the new changes
-		r.startListing(ctx, clients, leader)
-		nemesis.Pause(ctx, 20*time.Millisecond)
-	}
-}
-
-// startListing records a listing of a node from a client of its own.
-func (r *reconfiguration) startListing(ctx context.Context, clients *sync.WaitGroup, node string) {
-	clients.Go(func() {
-		listing, _ := r.list(ctx, node)
-		r.record(listing)
-	})
-}
-
-// startWave sends each request from a client of its own. A client that a follower refuses tries the leader next, as an
-// operator would.
-func (r *reconfiguration) startWave(ctx context.Context, clients *sync.WaitGroup, w wave) {
-	for i, changes := range w.requests {
-		r.clients++
-		client := r.clients
-		node := w.leader
-		if i > 0 && len(w.others) > 0 {
-			node = w.others[(i-1)%len(w.others)]
+// awaitLeader returns a leader other than former, or "" if there is none in time. It prefers a member to a removed node
+// that claims to lead. If the system does not report its leader, it returns a random voter.
+func (r *reconfiguration) awaitLeader(ctx context.Context, former string) string {
+	if !cluster.TraitsOf(r.Cluster).Leader {
+		if voters := nemesis.Shuffled(nemesis.Without(r.runningVoters(), former), r.scene.Rand); len(voters) > 0 {
+			return voters[0]
 		}
-		clients.Go(func() {
-			nemesis.Pause(ctx, w.delay+time.Duration(i)*w.spacing)
-			err := r.send(ctx, client, node, changes...)
-			if node != w.leader && ResultOf(err) == membership.Refused {
-				_ = r.send(ctx, client, w.leader, changes...) // the history has the outcome
-			}
-		})
+		return ""
 	}
+	patience := nemesis.ElectionWait + r.failover
+	leader := r.scene.AwaitLeaderOtherThan(ctx, patience, append(r.nonMembers(), former)...)
+	if leader != "" || former != "" {
+		return leader
+	}
+	// If no member leads, a removed leader may really have stayed in office. It is then the one that has to fail.
+	return r.scene.AwaitLeaderOtherThan(ctx, nemesis.StartTime)
 }

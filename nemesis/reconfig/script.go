@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"coup/cluster"
@@ -27,10 +28,7 @@ type Driver struct {
 
 // NewDriver returns the driver of a cluster whose nodes are its voters.
 func NewDriver(s *nemesis.Scene) *Driver {
-	r := newReconfiguration(s)
-	r.config = membership.Config{Voters: r.original}
-	r.history.Initial, r.settled, r.scripted = r.config, true, true
-	return &Driver{r: r}
+	return &Driver{r: newReconfiguration(s).assumeOriginal(inScript)}
 }
 
 // Original returns the members that Heal restores.
@@ -47,6 +45,25 @@ func (d *Driver) send(ctx context.Context, client int, node string, s roles.Step
 		return d.r.send(ctx, client, node, change{membership.Add, s.Node}, change{membership.Remove, s.Old})
 	}
 	return d.r.send(ctx, client, node, change{s.Op, s.Node})
+}
+
+// Race asks a node to take several additions and removals at once, each from a client of its own.
+func (d *Driver) Race(ctx context.Context, node string, steps []roles.Step) []membership.Result {
+	for _, s := range steps {
+		d.r.movable = append(nemesis.Without(d.r.movable, s.Node), s.Node)
+	}
+	results := make([]membership.Result, len(steps))
+	var clients sync.WaitGroup
+	for i, s := range steps {
+		clients.Go(func() { results[i] = ResultOf(d.r.send(ctx, scriptClient+i, node, change{s.Op, s.Node})) })
+	}
+	clients.Wait()
+	return results
+}
+
+// Transfer asks a leader once to hand over to a voter. That leaves nothing to restore.
+func (d *Driver) Transfer(ctx context.Context, leader, successor string) membership.Result {
+	return ResultOf(d.r.send(ctx, scriptClient, leader, change{membership.Transfer, successor}))
 }
 
 // Undecided reports whether a request may still take effect.
@@ -151,33 +168,4 @@ func (d *Driver) History() *membership.History {
 	h.Requests = slices.Clone(h.Requests)
 	h.Disagreements = slices.Clone(d.r.differing.lasting)
 	return &h
-}
-
-// listForMajority is like list for a system whose listings may be stale. A majority must confirm the voters.
-func (a *adminClients) listForMajority(ctx context.Context, node string) (membership.Request, error) {
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
-	defer cancel()
-	admin, _ := a.connect()
-	defer admin.Close()
-	invoked := a.now()
-	voters, err := admin.Members(ctx, node, true)
-	if err != nil {
-		return membership.Request{}, err
-	}
-	listing, err := a.list(ctx, node) // only this one has the learners
-	if err == nil && !SameNodes(listing.Listed.Voters, voters) {
-		err = errOtherVoters
-	}
-	listing.Invoke = invoked
-	return listing, err
-}
-
-// listAnyMajority returns the listing of a voter that a majority confirms, and whether there is one.
-func (a *adminClients) listAnyMajority(ctx context.Context) (membership.Request, bool) {
-	for _, node := range nemesis.IDs(a.nodes) {
-		if listing, err := a.listForMajority(ctx, node); err == nil && slices.Contains(listing.Listed.Voters, node) {
-			return listing, true
-		}
-	}
-	return membership.Request{}, false
 }

@@ -24,7 +24,6 @@ import (
 // A watchedStore is a memberStore that a script can observe. Clients write at every node that the leader reaches.
 type watchedStore struct {
 	*memberStore
-	began  time.Time
 	writes int
 }
 
@@ -52,7 +51,7 @@ func (s *watchedStore) Watch() nemesis.Watch {
 func (s *memberStore) combine(text string, seed uint64) (events []nemesis.Event, violation error) {
 	faults, err := catalogue.Parse("script=" + text)
 	require.NoError(s.t, err)
-	view := &watchedStore{memberStore: s, began: time.Now()}
+	view := &watchedStore{memberStore: s}
 	active, installed := faults[0].Install(s.t.Context(), s, view, rand.New(rand.NewPCG(seed, 1)))
 	require.NotNil(s.t, active, installed.Reason)
 	for periodic := active.(nemesis.Periodic); periodic.Rest() >= 0; periodic.Act(s.t.Context()) {

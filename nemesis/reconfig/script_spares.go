@@ -28,15 +28,13 @@ func (d *Driver) Control(ctx context.Context) error {
 // Members returns the members as they were after the latest call of Control or Admit.
 func (d *Driver) Members() membership.Config { return d.r.config }
 
-// NewSpare starts a node that is not a member, or only reserves it if it must be added first. It returns its ID even
-// after an error, if it has one.
+// NewSpare starts a node that is not a member, or only reserves it if it must be added first. It returns its ID.
 func (d *Driver) NewSpare(ctx context.Context) (string, error) {
-	spare, err := d.r.prepareSpare(ctx)
+	spares, err := d.r.prepareSpares(ctx, 1)
 	if err != nil {
-		return "", fmt.Errorf("start a spare node: %w", err)
+		return "", err
 	}
-	d.r.movable = append(d.r.movable, spare.ID)
-	return spare.ID, d.r.awaitJoinable(ctx, []cluster.Node{spare})
+	return spares[0], nil
 }
 
 // Admit repeats a step that adds a spare node, until that node is listed and runs, and no request is pending.

@@ -41,13 +41,13 @@ func stalledSince(h *membership.History) (since time.Duration, stalled bool) {
 	return since, stalled
 }
 
-// patience returns how much longer coup waits for progress, which may be negative. A system in which each addition
-// copies the data to a new process has only the limits of the fault.
+// patience returns how much longer coup waits for progress, which may be negative. There are only the limits of the
+// fault if each addition copies the data to a new process, or if other faults may be to blame.
 func (a *adminClients) patience() time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	since, stalled := stalledSince(&a.history)
-	if !stalled || a.stopsWhenRemoved() {
+	if !stalled || a.stopsWhenRemoved() || a.setting == besideFaults {
 		return Patience
 	}
 	traits := cluster.TraitsOf(a.nodes)

@@ -61,6 +61,15 @@ func Parse(text string) (Script, error) {
 	return p.script, nil
 }
 
+// MustParse is like Parse for a built-in script. It panics if that is invalid.
+func MustParse(text string) Script {
+	s, err := Parse(text)
+	if err != nil {
+		panic(fmt.Sprintf("a built-in script is invalid: %v", err))
+	}
+	return s
+}
+
 // token matches a quoted string, a comment, a semicolon or a word.
 var token = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|#.*|;|[^\s\p{Z};#]+`)
 

@@ -97,6 +97,7 @@ const (
 	Promote    Form = "promote NODE"
 	Demote     Form = "demote NODE"
 	Replace    Form = "replace NODE with OTHER"
+	Race       Form = "race changes of NODES"
 	Transfer   Form = "transfer to NODE"
 
 	Hold          Form = "hold NODE"
@@ -135,10 +136,10 @@ const (
 var Forms = []Form{Choose, Isolate, Partition, Cut, Drop, DropTo, Separate, Elect, HealAll, Heal, StopClients,
 	StartClients, SetLoad, Flood, Fill, WriteLarge, Crash, Terminate, Start, Pause, Resume, CrashAt, CrashAgain,
 	CrashSynced, StallAt, ShiftClock, ScaleClock, SlowSyncs, Repair, StartSpare, AddSpareVoter, AddSpareLearner, Move,
-	Remove, Add, AddLearner, Promote, Demote, Replace, Transfer, Hold, HoldTransfer, LoseResponses, Release, Maintain,
-	MaintainEvery, Queue, StopMaintenance, Call, BeginCall, WaitInCall, WaitForWork, WaitForQuiet, Wait, WaitBetween, At,
-	AwaitLeader, AwaitLeads, AwaitCatchUp, AwaitTimeout, AwaitResponse, AwaitSnapshots, AwaitWrites, AwaitHit,
-	RequireWrite, RequireCatchUp, RequireRemoval}
+	Remove, Add, AddLearner, Promote, Demote, Replace, Race, Transfer, Hold, HoldTransfer, LoseResponses, Release,
+	Maintain, MaintainEvery, Queue, StopMaintenance, Call, BeginCall, WaitInCall, WaitForWork, WaitForQuiet, Wait,
+	WaitBetween, At, AwaitLeader, AwaitLeads, AwaitCatchUp, AwaitTimeout, AwaitResponse, AwaitSnapshots, AwaitWrites,
+	AwaitHit, RequireWrite, RequireCatchUp, RequireRemoval}
 
 // The forms that cut links, those that kill nodes, and those that Start, Repair and StopMaintenance undo.
 var (
@@ -153,11 +154,11 @@ var (
 var (
 	Spares       = []Form{StartSpare, AddSpareVoter, AddSpareLearner}
 	Preparations = append([]Form{Move}, Spares...)
-	Changes      = []Form{Remove, Add, AddLearner, Promote, Demote, Replace, RequireRemoval}
+	Changes      = []Form{Remove, Add, AddLearner, Promote, Demote, Replace, Race, RequireRemoval}
 )
 
 // Loads lists the values of [Step.Load].
-var Loads = []string{"steady", "burst", "lull", "focus"}
+var Loads = []string{"steady", "burst", "lull", "light", "focus"}
 
 // The values of [Step.Point] that stand for many crash points.
 const (

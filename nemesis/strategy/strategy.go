@@ -62,7 +62,7 @@ type Hold struct {
 }
 
 // A Load is the way in which clients work during a move. It has no effect on a move whose Hold is Tested, which needs
-// the usual mix of operations. Burst and Lull have no effect if the user has chosen the rate.
+// the usual mix of operations. Burst, Lull and Light have no effect if the user has chosen the rate.
 type Load string
 
 // The loads. The zero Load means Steady.
@@ -70,6 +70,7 @@ const (
 	Steady Load = "steady" // the usual rate and mix
 	Burst  Load = "burst"  // many writes until the fault is healed, so that the system compacts its log; then as Lull
 	Lull   Load = "lull"   // few writes until the next move, so that no snapshot replaces a damaged log
+	Light  Load = "light"  // few writes and few reads until the next move, so that the CPUs suffice for more clusters
 	Focus  Load = "focus"  // requests concentrate on the fault's targets, to leave uncommitted entries in their logs
 )
 

@@ -118,6 +118,9 @@ func (c connection) Observe(ctx context.Context, node cluster.Node) record.Obser
 	if err != nil {
 		return record.Observation{Node: node.ID, Error: err.Error()}
 	}
+	if o.StateAt == 0 { // the hash would be taken for that of Applied, which runs ahead of the state machine
+		o.State = ""
+	}
 	return o
 }
 

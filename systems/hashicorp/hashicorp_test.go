@@ -71,6 +71,26 @@ func TestClientClassifiesResponses(t *testing.T) {
 	}
 }
 
+// Catches replicas that seem to diverge, because the library counts the first command as applied before it is.
+func TestAStateWithoutAnyCommandHasNoPosition(t *testing.T) {
+	for position, status := range map[uint64]string{
+		0: `{"applied": 3, "state": "0000000000000000", "state_at": 0}`,
+		3: `{"applied": 4, "state": "68e9474d7937c54d", "state_at": 3}`,
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(w, status)
+		}))
+		defer server.Close()
+		node := cluster.Node{ID: "n1", ClientURL: server.URL}
+		connection, err := System{}.Connect(systems.Settings{}, func() []cluster.Node { return []cluster.Node{node} })
+		require.NoError(t, err)
+		defer connection.Close()
+		observed := connection.Observe(t.Context(), node)
+		require.Empty(t, observed.Error)
+		require.Equal(t, position, observed.HashPosition())
+	}
+}
+
 // The built program has no version of its own, so run.json must get the library's from the system.
 func TestTheProductIsTheLibrary(t *testing.T) {
 	system, err := New("hashicorp@v1.6.0")

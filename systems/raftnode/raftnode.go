@@ -55,7 +55,7 @@ var variations = cluster.Variations{
 	"snapshot-every":       {"10000", "1000", "200"},
 	"snapshot-keep":        {"1000", "100", "10"},
 	"max-append-bytes":     {"262144", "4096"},
-	"snapshot-chunk-bytes": {"262144", "4096"},
+	"snapshot-chunk-bytes": {"262144", "16384"}, // each takes a round trip, and a state may have megabytes
 }
 
 // Faults implements systems.FaultProvider.

@@ -118,7 +118,13 @@ func (s *Search) reductions(best Candidate) (all []Candidate) {
 		all = slices.Concat(withoutIdleTime(best), fewerHits(best, s.First.Points), all,
 			s.simplifications(best), s.omissions(best))
 	}
-	all = slices.Concat(all, s.merges(best), shorterScripts(best))
+	shorter := shorterScripts(best)
+	for _, c := range shorter {
+		if c.isScript() && !s.Exact { // as in Search.playing
+			c.Faults[0].Brief = true
+		}
+	}
+	all = slices.Concat(all, s.merges(best), shorter)
 	return slices.DeleteFunc(all, func(c Candidate) bool { return !s.better(c, best) })
 }
 

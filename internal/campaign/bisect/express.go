@@ -8,12 +8,13 @@ import (
 
 	"coup/nemesis"
 	"coup/nemesis/catalogue"
+	"coup/nemesis/reconfig"
 	"coup/nemesis/script"
 )
 
 const (
 	// maxVariants is the most scripts that the search tries for one fault.
-	maxVariants = 2
+	maxVariants = 3
 	// anyVictim names the node of a fault that has no role of its own. As a follow-up, it hits the previous target.
 	anyVictim = "node"
 	// defaultWait is about how long a script waits for an event by default.
@@ -28,6 +29,7 @@ var equivalents = map[string][]string{
 	"kill-leader":          {"crash leader as old"},
 	"kill-node":            {"crash TARGET as node"},
 	"kill":                 {"crash TARGET as victim"},
+	"kill-starting":        {"crash TARGET as node; start node; wait 1ms to 300ms; crash node"},
 	"kill-all":             {"crash all"},
 	"stop-leader":          {"terminate leader as old"},
 	"isolate-leader":       {"isolate leader as old"},
@@ -41,6 +43,14 @@ var equivalents = map[string][]string{
 	"late-after-election": {"isolate leader as old; wait until leader other than old; wait until 10 writes",
 		"hold leader as old; wait 100ms; isolate old; wait until leader other than old; heal; release"},
 	"pause-isolated-leader": {"pause leader as old; isolate old; wait until leader other than old; resume old"},
+	reconfig.ConcurrentReconfig: {
+		"start spare node as new; race changes of new+follower",
+		"start spare node as new; choose leader as old; partition old+new+minority as side; " +
+			"choose follower except side as far; race changes of new+far; after 200ms: crash old; heal; " +
+			"wait until leader other than old; start old",
+		"add spare voter; load burst; wait until 1000 writes within 1m; load steady; crash leader as old; start old; " +
+			"require catch-up",
+	},
 }
 
 // stepsFor returns steps that inject a recorded fault and hold it, or nil if there are none.

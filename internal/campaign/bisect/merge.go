@@ -46,7 +46,8 @@ func (s *Search) formerMerges() (all []Candidate) {
 	return slices.DeleteFunc(all, func(c Candidate) bool { return !s.better(c, best) })
 }
 
-// playing returns the candidate that replaces the faults of c with a script.
+// playing returns the candidate that replaces the faults of c with a script. That is healed as soon as it ends, as in
+// all but the first playing of its file, so it must keep the waits that the failure needs.
 func (s *Search) playing(c Candidate, merged script.Script) Candidate {
 	origin := c.Faults[0]
 	if suspect := s.firstSuspect(c); len(suspect) > 0 {
@@ -54,7 +55,7 @@ func (s *Search) playing(c Candidate, merged script.Script) Candidate {
 	}
 	next := c
 	next.Faults = []nemesis.Planned{{ID: origin.ID, Seed: origin.Seed, Like: origin.Like, Fault: player.ScriptFault,
-		At: origin.At, HealAt: origin.At + merged.Length(), Script: merged.String()}}
+		At: origin.At, HealAt: origin.At + merged.Length(), Script: merged.String(), Brief: true}}
 	next.merged = nil
 	for _, p := range c.Faults {
 		next.merged = append(next.merged, p.ID)

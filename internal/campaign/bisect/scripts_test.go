@@ -101,6 +101,14 @@ func TestAMergedScriptDoesWhatTheScheduleDid(t *testing.T) {
 		"remove leader as removed; wait 1s; wait 2s; add removed; wait 5s", merged.String())
 }
 
+// Catches a script that loses its last wait, because the search holds it for longer than a run of its file does.
+func TestAMergedScriptIsHealedAsSoonAsItEnds(t *testing.T) {
+	s := scriptSearch([]nemesis.Planned{{ID: 1, Fault: "pause-leader"}})
+	merged := s.merges(s.Recorded)
+	require.Len(t, merged, 1)
+	require.True(t, merged[0].Faults[0].Brief)
+}
+
 func TestEveryEquivalentIsAScriptForAFault(t *testing.T) {
 	for name, variants := range equivalents {
 		_, exists := catalogue.Find(name)

@@ -30,8 +30,6 @@ const (
 	maxProjects = 3
 	// An additional cluster has smallerNodes nodes, unless the user or the system has chosen their number.
 	smallerNodes = 3
-	// generalists is how many additional clusters keep all strategies after the opening. The others are light clusters.
-	generalists = 1
 	// additionalRate is their part of the rate except in a burst, unless the user has chosen it. Most of an episode is
 	// spent waiting for timeouts, so more clusters gain more than more operations do.
 	additionalRate = 0.5
@@ -44,6 +42,11 @@ const (
 	// servingShare is what the workload costs under faults, as a share of its cost without them. Outages save more than
 	// bursts add.
 	servingShare = 0.75
+	// backgroundShare is what an additional cluster costs, as a share of the same work in the first. Its timers are
+	// relaxed, and busy CPUs wake each process less often.
+	backgroundShare = 0.8
+	// lightShare is what a cluster costs under random scripts, as a share of its cost in the opening.
+	lightShare = 0.55
 	// restartsEvery is how often the restarts of the default run have cost as much as the first start, which also
 	// creates the network and the data.
 	restartsEvery = 12 * time.Second

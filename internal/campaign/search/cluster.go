@@ -135,7 +135,7 @@ type relay struct {
 func (r relay) Measured(m Measurement) { r.search.locked(func() { r.search.measured(m) }) }
 
 // Used implements measurer.
-func (r relay) Used(u Usage) { r.search.locked(func() { r.attempt.usage = u }) }
+func (r relay) Used(u Usage) { r.search.locked(func() { r.search.used(r.attempt, u) }) }
 
 // Proven implements proofObserver.
 func (r relay) Proven(report checker.Report) {

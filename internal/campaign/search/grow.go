@@ -13,6 +13,7 @@ import (
 	"coup/internal/run/runner"
 	"coup/nemesis"
 	"coup/nemesis/player"
+	"coup/workload"
 )
 
 const (
@@ -24,6 +25,9 @@ const (
 	longestAdditional = 5 * time.Minute
 	// windDownTime is how much sooner than the first their workload ends, since they finish a script at a lower priority.
 	windDownTime = 4 * time.Second
+	// finishingShare is how long an older cluster needs instead, as a share of its age. Its final reads and its check grow
+	// with its history, and compete with other clusters for the CPUs.
+	finishingShare = 0.1
 	// transitionTime bounds the wait for a cluster to start or to end before the load is watched.
 	transitionTime = 15 * time.Second
 	// overloadPause is how long no cluster is added after an overload.
@@ -51,6 +55,7 @@ type growth struct {
 	until   time.Time // when their workload ends; zero unless more of them may start
 	changed time.Time // when their number last did
 	resumes time.Time // before which none may start
+	opened  time.Time // when the last move of the opening was claimed; zero until then
 	lights  int       // how many light clusters have been started
 }
 
@@ -106,16 +111,60 @@ func (g *searching) adjust() {
 		g.dismissAll()
 	case !g.growth.until.IsZero() && g.growth.until.Sub(g.Now()) <= windDownTime: // a slow start delays their own end
 		g.dismissAll()
+	case slices.ContainsFunc(working, g.mustFinish):
+		g.dismiss(slices.DeleteFunc(working, func(a *attempt) bool { return !g.mustFinish(a) }))
+	case g.growth.opened.IsZero() && g.attempts[0].member.hasOpened():
+		g.endOpening(room)
 	case slices.ContainsFunc(g.attempts, g.isInTransition):
 		g.growth.changed = g.Now()
 	case g.Now().Sub(g.growth.changed) < settleTime:
 	case len(working) > 0 && room.overloaded():
 		g.dismiss(working[len(working)*2/3:])
 	case g.Now().Before(g.growth.resumes):
-	case slices.ContainsFunc(working, func(a *attempt) bool { return a.usage == Usage{} }): // its cost is still unknown
+	case slices.ContainsFunc(working, awaitsMeasurement):
 	default:
 		g.grow(room)
 	}
+}
+
+// awaitsMeasurement reports whether the cost of a cluster is about to be known. One that searches its first start has
+// no warm-up for half a minute, which would keep the CPUs idle for as long.
+func awaitsMeasurement(a *attempt) bool { return a.warm && a.usage == Usage{} }
+
+// mustFinish reports whether an additional cluster would delay the verdict if its workload went on.
+func (g *searching) mustFinish(a *attempt) bool {
+	left, age := g.growth.until.Sub(g.Now()), g.Now().Sub(a.begun)
+	return !g.growth.until.IsZero() && left.Seconds() <= finishingShare*age.Seconds()
+}
+
+// endOpening fills the room that the light clusters leave once they play only random scripts. A run of a minute would
+// be over before measurements showed that room.
+func (g *searching) endOpening(room Room) {
+	g.growth.opened = g.Now()
+	if !g.scriptsAreLight() || g.Now().Before(g.growth.resumes) {
+		return
+	}
+	for _, a := range g.working() {
+		room.Idle += (1 - lightShare) * a.usage.CPUs
+		a.usage.CPUs *= lightShare
+	}
+	g.grow(room)
+}
+
+// scriptsAreLight reports whether the run has random scripts, and may lower the load during them.
+func (g *searching) scriptsAreLight() bool {
+	o := g.Setup.Options
+	return o.Bursts && workload.TraitsOf(o.Workload).PlainRegisters && slices.ContainsFunc(g.Setup.Faults, player.Combines)
+}
+
+// used takes in the usage of a cluster, unless it was measured across the end of the opening.
+func (g *searching) used(a *attempt, u Usage) {
+	spansOpening := !g.growth.opened.IsZero() && a.begun.Before(g.growth.opened) &&
+		g.Now().Sub(g.growth.opened) < usagePeriod
+	if spansOpening && a.light > 0 && a.usage != (Usage{}) && g.scriptsAreLight() {
+		u.CPUs = a.usage.CPUs
+	}
+	a.usage = u
 }
 
 // isInTransition reports whether an additional cluster is starting, or ending after its dismissal. Both take more CPU
@@ -159,10 +208,18 @@ func (g *searching) expectedUsage() Usage {
 			measured++
 		}
 	}
-	if measured == 0 {
-		return g.growth.first.estimate(g.plannedSize(), g.additionalSize())
+	if measured > 0 {
+		return Usage{sum.CPUs / float64(measured), sum.Memory / uint64(measured)}
 	}
-	return Usage{sum.CPUs / float64(measured), sum.Memory / uint64(measured)}
+	estimate := g.growth.first.estimate(g.plannedSize(), g.additionalSize())
+	estimate.CPUs *= backgroundShare
+	if first := g.attempts[0].usage.CPUs; first > 0 { // the first start of containers costs far more than their restarts
+		estimate.CPUs = min(estimate.CPUs, first)
+	}
+	if !g.growth.opened.IsZero() && g.scriptsAreLight() {
+		estimate.CPUs *= lightShare
+	}
+	return estimate
 }
 
 // usages returns what the running clusters take from the machine.
@@ -210,17 +267,11 @@ func (g *searching) grow(room Room) {
 	}
 }
 
-// nextIsLight reports whether the next cluster is a light one. Those play random scripts, which a run may lack.
-func (g *searching) nextIsLight() bool {
-	others := slices.DeleteFunc(g.working(), func(a *attempt) bool { return a.light > 0 })
-	return len(others) >= generalists && slices.ContainsFunc(g.Setup.Faults, player.Combines)
-}
-
 func (g *searching) startAdditional(length time.Duration) {
 	of := g.additionalSize()
 	a := &attempt{Role: clusters.Additional, Smaller: of.nodes < g.plannedSize().nodes,
 		worker: g.newWorker(0), setup: g.additional(of, length)}
-	if g.nextIsLight() {
+	if slices.ContainsFunc(g.Setup.Faults, player.Combines) {
 		g.growth.lights++
 		a.light = g.growth.lights
 	}

@@ -22,6 +22,7 @@ import (
 	"coup/internal/judge/clusters"
 	"coup/internal/results/rundir"
 	"coup/internal/run/runner"
+	"coup/internal/run/schedule"
 	"coup/nemesis"
 	"coup/nemesis/catalogue"
 	"coup/nemesis/player"
@@ -88,6 +89,7 @@ type fakeTeam struct {
 	keepGoing bool
 	scripts   bool          // the run has random scripts, and a setting that varies
 	starves   time.Duration // from when the nodes of additional clusters get no CPU; 0 for never
+	opens     time.Duration // when the first cluster finds the opening claimed; 0 for never
 	neverWarm bool          // additional clusters do not finish their warm-up
 	rate      float64       // see Measurement
 	alone     string
@@ -104,6 +106,7 @@ type fakeTeam struct {
 	setups   map[int]runner.Setup
 	ranFor   map[int]time.Duration
 	lights   []int // of all members
+	inherits bool  // the first cluster could claim the early scripts at its end
 	reclaims bool  // the first cluster could claim the move of the second at its end
 }
 
@@ -130,6 +133,9 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 			length = early
 		}
 	}
+	if m.Number == 2 {
+		m.claim(schedule.EarlyScripts)
+	}
 	if m.claim(own); m.Leads {
 		found := smallStore
 		found.Alone, found.Started, found.Rate = f.alone, f.started, f.rate
@@ -144,6 +150,9 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 			break
 		}
 		time.Sleep(100 * time.Millisecond)
+		if m.Leads && f.opens > 0 && time.Since(begun) >= f.opens {
+			m.noteOpened()
+		}
 		if now := time.Since(begun); f.starves > 0 && m.Additional() {
 			s.Observer.Progress(runner.Progress{Now: now, Starved: max(0, now-f.starves)})
 		}
@@ -165,6 +174,7 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 	defer f.mu.Unlock()
 	f.setups[m.Number], f.ranFor[m.Number] = s, time.Since(begun)
 	f.lights = append(f.lights, m.Light)
+	f.inherits = f.inherits || m.Leads && m.claim(schedule.EarlyScripts)
 	f.reclaims = f.reclaims || m.Leads && m.claim("split")
 	return runner.Conclusion{Report: r, Dir: run.Dir()}, errors.Join(err, run.Close(),
 		rundir.WriteJSON(filepath.Join(run.Dir(), "verdict.json"), rundir.Verdict{Schema: 1, Report: r}))
@@ -223,10 +233,10 @@ func TestTheFirstClusterOfATeamIsTheRunAsPlanned(t *testing.T) {
 	require.Len(t, (&fakeTeam{alone: "it writes elsewhere"}).do(t).Clusters, 1)
 }
 
-func TestMostAdditionalClustersAreLightAndAllHaveTheirOwnSettings(t *testing.T) {
+func TestAdditionalClustersAreLightAndAllHaveTheirOwnSettings(t *testing.T) {
 	f := &fakeTeam{scripts: true, room: func(time.Duration) Room { return Room{CPUs: 2, Idle: 1.4} }}
 	require.Equal(t, record.Pass, f.do(t).Report.Verdict)
-	require.ElementsMatch(t, []int{0, 0, 1, 2, 3}, f.lights)
+	require.ElementsMatch(t, []int{0, 1, 2, 3, 4, 5}, f.lights)
 	var rates []float64
 	settings := map[string]bool{}
 	for number := range len(f.setups) {
@@ -234,8 +244,27 @@ func TestMostAdditionalClustersAreLightAndAllHaveTheirOwnSettings(t *testing.T) 
 		rates = append(rates, o.Rate)
 		settings[o.Varied[0]] = true
 	}
-	require.Equal(t, []float64{200, 100, 100, 100, 100}, rates)
+	require.Equal(t, []float64{200, 100, 100, 100, 100, 100}, rates)
 	require.Greater(t, len(settings), 1)
+}
+
+// Catches CPUs that stay idle for the rest of a short run, and clusters that are added although scripts cost no less.
+func TestTheEndOfTheOpeningMakesRoomForLightClustersAtOnce(t *testing.T) {
+	const opens = 20 * time.Second
+	busy := func(since time.Duration) Room {
+		if since == 0 {
+			return Room{CPUs: 2, Idle: 0.7}
+		}
+		return Room{CPUs: 2, Idle: 0.15}
+	}
+	f := &fakeTeam{scripts: true, opens: opens, room: busy, used: Usage{CPUs: 0.4}}
+	f.do(t)
+	require.Len(t, f.setups, 4)
+	require.InDelta(t, time.Minute-opens-windDownTime, f.setups[4].Options.Duration, float64(time.Second))
+
+	f.scripts = false
+	f.do(t)
+	require.Len(t, f.setups, 3)
 }
 
 // Catches a failure that the first cluster's pass hides, a gap of the first that another's pass hides, a correct system
@@ -466,6 +495,34 @@ func TestAClusterThatStartsLateStillEndsInTime(t *testing.T) {
 	require.InDelta(t, time.Minute-windDownTime, f.ranFor[2], float64(time.Second))
 }
 
+// Catches a run whose verdict waits for the final reads of all its clusters.
+func TestAnOldClusterLeavesTimeForItsFinalReads(t *testing.T) {
+	f := fakeTeam{duration: 5 * time.Minute}
+	f.do(t)
+	require.Equal(t, 5*time.Minute, f.ranFor[1])
+	require.InDelta(t, 273*time.Second, f.ranFor[2], float64(time.Second))
+	require.Len(t, f.setups, 3, "no cluster replaces them")
+}
+
+func TestAClusterThatHasPassedLeavesTheEarlyScriptsButNotItsMoves(t *testing.T) {
+	f := new(fakeTeam)
+	f.do(t)
+	require.True(t, f.inherits)
+	require.False(t, f.reclaims)
+}
+
+// Catches CPUs that stay idle while an additional cluster searches its first start.
+func TestClustersAreAddedBesideOneThatHasNoWarmUpYet(t *testing.T) {
+	f := &fakeTeam{neverWarm: true, room: func(since time.Duration) Room {
+		if since < transitionTime {
+			return roomForTwo
+		}
+		return Room{CPUs: 2, Idle: 1}
+	}}
+	f.do(t)
+	require.Greater(t, len(f.setups), 3)
+}
+
 // Catches additional clusters that overload a slow system, or that take each other's start for its limit.
 func TestAdditionalClustersGetTheRateThatTheFirstSustains(t *testing.T) {
 	f := &fakeTeam{rate: 40}
@@ -473,6 +530,16 @@ func TestAdditionalClustersGetTheRateThatTheFirstSustains(t *testing.T) {
 	o := f.setups[2].Options
 	require.Equal(t, []float64{20, 40}, []float64{o.Rate, o.FullRate})
 	require.False(t, o.FindsRate)
+}
+
+// Catches a CPU that stays idle for a whole run, because the first start of its containers was expensive.
+func TestAnAdditionalClusterIsExpectedToCostNoMoreThanTheFirst(t *testing.T) {
+	first := new(attempt)
+	g := &searching{Search: withWorkers(t, nil), attempts: []*attempt{first}}
+	g.growth.first = Measurement{CPUs: 0.6, StartCPU: 12 * time.Second}
+	require.Greater(t, g.expectedUsage().CPUs, 1.0)
+	first.usage.CPUs = 0.6
+	require.Equal(t, 0.6, g.expectedUsage().CPUs)
 }
 
 func TestASlowStartIsNoOverload(t *testing.T) {

@@ -49,8 +49,19 @@ const claimPrefix = "claim "
 
 // claim implements [schedule.Team.Claim]. If the directory fails, each cluster plays every move.
 func (m Member) claim(move string) bool {
-	link := filepath.Join(m.Dir, claimPrefix+url.PathEscape(move))
+	link := m.claimFile(move)
 	return !errors.Is(os.Symlink(strconv.Itoa(m.Number), link), fs.ErrExist) || m.owns(link)
+}
+
+func (m Member) claimFile(move string) string {
+	return filepath.Join(m.Dir, claimPrefix+url.PathEscape(move))
+}
+
+// release gives up a claim, if this cluster has it.
+func (m Member) release(move string) {
+	if link := m.claimFile(move); m.owns(link) {
+		_ = os.Remove(link) // otherwise no other cluster gets it
+	}
 }
 
 func (m Member) owns(link string) bool {
@@ -77,6 +88,17 @@ func (f durationFile) Load() time.Duration {
 	text, _ := os.ReadFile(string(f))
 	d, _ := time.ParseDuration(string(text))
 	return d
+}
+
+func (m Member) openingFile() string { return filepath.Join(m.Dir, "opened") }
+
+// noteOpened implements [schedule.Team.Opened]. If it fails, the search adds clusters once it has measured the others.
+func (m Member) noteOpened() { _ = os.WriteFile(m.openingFile(), nil, 0o600) }
+
+// hasOpened reports whether all moves of the opening have been claimed.
+func (m Member) hasOpened() bool {
+	_, err := os.Stat(m.openingFile())
+	return err == nil
 }
 
 func (m Member) dismissal() string { return filepath.Join(m.Dir, fmt.Sprint("dismissed ", m.Number)) }
@@ -136,7 +158,8 @@ type proofObserver interface{ Proven(checker.Report) }
 func (m Member) join(s *runner.Setup, events sender) (leave func()) {
 	o, start := &memberObserver{sender: events, member: m, meter: meter{to: events, leads: m.Leads}}, s.Start
 	s.Observer = o
-	s.Team = schedule.Team{Claim: m.claim, Additional: m.Additional(), Light: m.Light, Dismissed: o.dismissed.Load}
+	s.Team = schedule.Team{Claim: m.claim, Additional: m.Additional(), Light: m.Light, Dismissed: o.dismissed.Load,
+		Opened: sync.OnceFunc(m.noteOpened)}
 	if m.Leads || m.Additional() {
 		s.Team.Failover = durationFile(filepath.Join(m.Dir, "failover"))
 	}

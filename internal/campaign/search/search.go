@@ -24,6 +24,7 @@ import (
 	"coup/internal/judge/clusters"
 	"coup/internal/judge/failure"
 	"coup/internal/run/runner"
+	"coup/internal/run/schedule"
 	"coup/systems"
 )
 
@@ -282,6 +283,7 @@ func (g *searching) finish(a *attempt, c Cluster, err error) {
 	if g.KeepGoing || c.Report.Verdict != record.Pass {
 		a.member.withdraw()
 	}
+	a.member.release(schedule.EarlyScripts) // unlike a move, they are never done
 	avoidable := g.KeepGoing && (a.Role == clusters.Planned || len(c.Report.DistinctFailures) > 0)
 	if c.Report.Verdict != record.Pass && !avoidable {
 		g.growth.until = time.Time{} // the next one would fare no better

@@ -66,18 +66,34 @@ func Of(e record.Evidence) (all []Action) {
 		for _, part := range f.Parts {
 			all = append(all, whole(part))
 		}
-		parts := slices.Concat(requests(f), leaderFailures(f, e.Observations), maintenance(f))
+		var failures []Action
+		if f.Parts == nil { // otherwise those include them
+			failures = leaderFailures(f, e.Observations)
+		}
+		parts := slices.Concat(requests(f), failures, maintenance(f))
 		for _, part := range slices.Concat(parts, quorumTest(f, e.Observations)) {
 			part.FaultID = f.ID
 			part.Within = f.Name
 			all = append(all, part)
 		}
-		if f.Parts == nil && (len(parts) == 0 || f.Membership == nil && !f.Routine) {
+		if mixesVersions(f) || f.Parts == nil && (len(parts) == 0 || (f.Membership == nil || holdsChange(f)) && !f.Routine) {
 			all = append(all, whole(f))
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Action) int { return cmp.Compare(a.Begun, b.Begun) })
 	return all
+}
+
+// mixesVersions reports whether a fault lets nodes run another program, which lasts between its actions.
+func mixesVersions(f record.Fault) bool {
+	fault, _ := catalogue.Find(f.Name)
+	return slices.Contains(fault.Evidence, nemesis.OfBinaries)
+}
+
+// holdsChange reports whether a fault with membership requests is more than those: a state that lasts between them.
+func holdsChange(f record.Fault) bool {
+	fault, known := catalogue.Find(f.Name)
+	return known && !fault.Races && !player.RecordsActions(fault)
 }
 
 func whole(f record.Fault) Action {

@@ -39,6 +39,19 @@ func TestALeaderFailureEndsWhenItWasHealed(t *testing.T) {
 	require.False(t, a.EndUnknown)
 }
 
+func TestTheKillOfARaceIsOneAction(t *testing.T) {
+	race := record.Fault{Name: "concurrent-reconfig",
+		Membership: &membership.History{Failures: []membership.Failure{{Kind: "killed", Node: "n1", Healed: 8}}},
+		Parts:      []record.Fault{{Action: "kill-node", Attempt: record.Installed, Targets: []string{"n1"}}}}
+	require.Equal(t, "[kill-node n1]", fmt.Sprint(Of(record.Evidence{Faults: []record.Fault{race}})))
+}
+
+func TestAnUpgradeLastsBetweenItsRestarts(t *testing.T) {
+	upgrade := record.Fault{Name: "rolling-upgrade", Attempt: record.Installed,
+		Parts: []record.Fault{{Action: "terminate", Attempt: record.Installed, Targets: []string{"n1"}, Begun: 1}}}
+	require.Equal(t, "[rolling-upgrade terminate n1]", fmt.Sprint(Of(record.Evidence{Faults: []record.Fault{upgrade}})))
+}
+
 func TestThePartitionsAroundALeaderFailureAreActions(t *testing.T) {
 	h := &membership.History{Failures: []membership.Failure{{Kind: "killed", Node: "n1", Start: 2, Healing: 7, Healed: 8,
 		Cut: membership.Cut{Side: "n1 n2", Start: 1, End: 4, Favored: "n2"}}}}
@@ -84,4 +97,16 @@ func TestThePartitionThatTestsAMembershipChangeIsAnAction(t *testing.T) {
 	require.Equal(t, "quorum-test n1 (isolates all but n3 n4, with the voters n1 n3 n4)", test.String())
 	require.Equal(t, "n1 ↔ n2 n3 n4, n2 ↔ n3 n4", describeLinks(test.Links))
 	require.True(t, test.Severs)
+}
+
+func TestAHeldMembershipChangeIsAnActionBesideItsRequests(t *testing.T) {
+	h := &membership.History{Requests: []membership.Request{{Op: membership.Remove, Member: "n3", Invoke: 1}}}
+	for name, want := range map[string][]string{"shrink": {"shrink", "remove"}, "concurrent-reconfig": {"remove"},
+		"change-roles": {"remove"}} {
+		var got []string
+		for _, a := range Of(record.Evidence{Faults: []record.Fault{{Name: name, Membership: h}}}) {
+			got = append(got, a.Name)
+		}
+		require.Equal(t, want, got)
+	}
 }

@@ -27,8 +27,8 @@ type Injection struct {
 	Former *Injection
 }
 
-// Injections returns the actions in a run's events, in the order of their beginning. The steps of a reconfiguration
-// have no events of their own; see [Injection.Steps].
+// Injections returns the actions in a run's events, in the order of their beginning. A reconfiguration is one of
+// them; see [Injection.Steps].
 func Injections(events []nemesis.Event) (all []Injection) {
 	for _, whole := range pair(events) {
 		played := whole.Heal.Combination

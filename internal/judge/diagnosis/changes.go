@@ -5,8 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"coup/history/membership"
 	"coup/internal/format"
 	"coup/internal/judge/actions"
+	"coup/nemesis"
 )
 
 // mostChanges is the maximum number of requests that changesBefore lists.
@@ -21,10 +23,16 @@ func changesBefore(r Record, s Symptom) string {
 		if len(s.Nodes) > 0 && slices.Contains(a.Nodes, s.Nodes[0]) { // one stuck node is noticed later than an outage
 			window = 4 * recent
 		}
-		if !a.Request || a.Refused || a.Begun > s.Since || a.Begun < s.Since-window {
+		if !r.isRequest(a) || a.Refused || a.Begun > s.Since || max(a.Begun, a.Cleared) < s.Since-window {
 			continue
 		}
 		text := fmt.Sprintf("`%s` at %s", a.Title(), format.Time(a.Begun))
+		if a.Begun < s.Since-window { // it was slow, or was repeated
+			text = fmt.Sprintf("`%s` from %s to %s", a.Title(), format.Time(a.Begun), format.Time(min(a.Cleared, s.Since)))
+		}
+		if !a.Proven {
+			text += ", which was not seen to succeed"
+		}
 		if absent := r.absences(a.Begun); len(absent) > 0 {
 			text += " (while " + format.List(absent) + ")"
 		}
@@ -37,6 +45,15 @@ func changesBefore(r Record, s Symptom) string {
 		return "The last request before it was " + changes[0] + "."
 	}
 	return "The last requests before it were " + format.List(changes[max(0, len(changes)-mostChanges):]) + "."
+}
+
+// isRequest reports whether an action is an admin request. A script that changes no member has no membership history,
+// so its transfers are recorded only as its steps.
+func (r Record) isRequest(a actions.Action) bool {
+	inHistory := func(other actions.Action) bool {
+		return other.Request && other.FaultID == a.FaultID && other.Name == string(membership.Transfer)
+	}
+	return a.Request || a.Name == nemesis.TransferLeadership && !slices.ContainsFunc(r.Actions, inHistory)
 }
 
 // absences returns a clause for each node that a proven action kept from its peers at a time.

@@ -231,6 +231,14 @@ func TestTriggerBeganBeforeTheSymptom(t *testing.T) {
 	require.False(t, found)
 }
 
+func TestSeparatedNodesAreNotSaidToHaveLostTheOthers(t *testing.T) {
+	a := actions.Action{Name: "split", Within: "reconfig", Nodes: []string{"n1", "n3"}, Begun: ms(8000), Severs: true,
+		Links: []record.Link{{From: "n1", To: "n3"}, {From: "n3", To: "n1"}}}
+	require.Equal(t, "n1 and n3 were partitioned from each other at 8.0s (split, in reconfig).", after().Describe(a))
+	a.Links = append(a.Links, record.Link{From: "n1", To: "n2"})
+	require.Contains(t, after().Describe(a), "were partitioned from other nodes")
+}
+
 func TestASnapshotIsRecognizedByItsEffect(t *testing.T) {
 	installed := func(leaderFirst, firstAfter uint64) bool {
 		var w SnapshotWatch
@@ -269,6 +277,21 @@ func TestChangesBefore(t *testing.T) {
 	early := Record{Actions: r.Actions[:1]}
 	require.Empty(t, changesBefore(early, outage()))
 	require.Equal(t, "The last request before it was `add n5` at 1.0s.", changesBefore(early, outage("n5")))
+}
+
+// Catches a verdict that blames a follower's disk, and omits the failed transfer after which the leader refuses writes.
+func TestAFailedTransferOfAScriptIsNamedOnce(t *testing.T) {
+	since := outage().Since
+	step := actions.Action{Name: "transfer-leadership", Within: "combination", FaultID: 1, Nodes: []string{"n3"},
+		Begun: since - 6*time.Second, Cleared: since - time.Second}
+	require.Equal(t, "The last request before it was `transfer-leadership n3` from 4.0s to 9.0s, which was not seen "+
+		"to succeed.",
+		changesBefore(Record{Actions: []actions.Action{step}}, outage()))
+
+	request := step
+	request.Name, request.Request, request.Proven = "transfer", true, true
+	require.Equal(t, "The last request before it was `transfer n3` from 4.0s to 9.0s.",
+		changesBefore(Record{Actions: []actions.Action{step, request}}, outage()))
 }
 
 func TestARemovedNodeWithAnEmptyDiskIsMentionedFirst(t *testing.T) {

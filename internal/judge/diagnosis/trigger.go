@@ -47,6 +47,7 @@ func (r Record) Describe(a actions.Action) string {
 	if len(a.Nodes) > 1 {
 		was = "were"
 	}
+	leaves := func(l record.Link) bool { return !slices.Contains(a.Nodes, l.From) || !slices.Contains(a.Nodes, l.To) }
 	var did string
 	switch {
 	case a.Request:
@@ -57,6 +58,8 @@ func (r Record) Describe(a actions.Action) string {
 		did = who + " " + was + " paused"
 	case a.Name == actions.StarPartition:
 		did = "All nodes could reach only " + strings.TrimSuffix(who, ",")
+	case a.Severs && len(a.Nodes) > 1 && len(a.Links) > 0 && !slices.ContainsFunc(a.Links, leaves):
+		did = who + " were partitioned from each other"
 	case a.Severs && who != "":
 		did = who + " " + was + " partitioned from other nodes"
 	case a.Severs:

@@ -101,7 +101,7 @@ func (f *fault) parts(all []actions.Action) []actions.Action {
 	if f.source.Operation != "" || f.source.Within != "" && len(f.source.Steps()) == 0 {
 		return nil
 	}
-	if f.source.Heal.Parts != nil && f.cause != Partition {
+	if f.source.Heal.Parts != nil && f.source.Install.Membership == nil && f.cause != Partition {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(a actions.Action) bool {

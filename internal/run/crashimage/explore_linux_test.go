@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -26,9 +27,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if a := os.Args; len(a) == 7 && a[1] == storeCommand {
-		serveStore(a[2], a[3], a[4], a[5], a[6])
-	}
 	netns.Init()
 	if !netns.Inside() && cluster.RequireCapabilities(netns.Capabilities(context.Background())) == nil {
 		code, err := netns.Enter()
@@ -39,6 +37,18 @@ func TestMain(m *testing.M) {
 		os.Exit(code)
 	}
 	os.Exit(m.Run())
+}
+
+// storeProgram is the path of teststore, once buildStore has returned.
+var storeProgram string
+
+// buildStore builds teststore for a test and its subtests.
+func buildStore(t *testing.T) {
+	storeProgram = filepath.Join(t.TempDir(), "teststore")
+	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-o", storeProgram, "./teststore")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	output, err := build.CombinedOutput()
+	require.NoError(t, err, "%s", output)
 }
 
 // unwatched is software whose writes coup must not watch.
@@ -60,8 +70,6 @@ func exploreStore(t *testing.T, behavior string, nodes int, enough func(record.C
 	if isUnwatched {
 		software = unwatched{store}
 	}
-	binary, err := os.Executable()
-	require.NoError(t, err)
 	s := Setup{Recording: &disktrace.Recording{Limit: disktrace.MaxTrace}, Coverage: new(crashpoint.Coverage),
 		Exits:    exits.Rules{Patterns: exits.Patterns(systems.ExitPatternsOf(store))},
 		Triggers: []crashpoint.Trigger{crashpoint.Load},
@@ -72,7 +80,7 @@ func exploreStore(t *testing.T, behavior string, nodes int, enough func(record.C
 			return connection, connection.Client, err
 		}}
 	c, err := netns.Start(disktrace.NewContext(t.Context(), s.Recording),
-		cluster.Options{Nodes: nodes, Software: software, Binary: binary, LoseUnsynced: true, Dir: dir})
+		cluster.Options{Nodes: nodes, Software: software, Binary: storeProgram, LoseUnsynced: true, Dir: dir})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, c.Close(context.Background())) }()
 	connection, client, _ := s.Connect(c.Nodes)
@@ -116,6 +124,7 @@ func TestImagesInNamespaces(t *testing.T) {
 	if err := powerfs.Possible(); err != nil || !netns.Inside() || disktrace.CheckSpace(os.TempDir()) != nil {
 		t.Skip("needs namespaces, FUSE and free space")
 	}
+	buildStore(t)
 	t.Run("a correct store", func(t *testing.T) {
 		r, _ := exploreStore(t, "correct", 1, func(c record.CrashImages) bool {
 			return c.WithData >= 20 && c.InRecovery > 0 && c.Skipped > 0 && c.CheckedClasses == c.Classes
@@ -197,7 +206,7 @@ func TestImagesInNamespaces(t *testing.T) {
 	for behavior, title := range map[string]string{"late-crash": "has met an old file", "late-loss": "lost write"} {
 		t.Run("damage that shows seconds after the recovery: "+behavior, func(t *testing.T) {
 			r, _ := exploreStore(t, behavior, 1, nil, func(s *Setup) {
-				s.Only, s.Watch = []string{"fsync log.tmp (new 1st)"}, lateDamage
+				s.Only, s.Watch = []string{"fsync log.tmp (new 1st)"}, 4*time.Second // the lateDamage of teststore
 				s.Excluded = []record.Span{{From: -time.Hour, To: s.Timeline.Load}}
 			})
 			require.Len(t, r.Failures, 1, r.Notes)

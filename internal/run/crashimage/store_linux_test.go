@@ -5,16 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log"
-	"net"
 	"net/http"
-	"net/http/httputil"
-	"net/url"
-	"os"
 	"strconv"
 	"strings"
-	"sync"
-	"time"
 
 	"coup/cluster"
 	"coup/history"
@@ -22,14 +15,11 @@ import (
 	"coup/workload"
 )
 
-// storeCommand is the first argument with which the test binary is a node.
-const storeCommand = "store"
-
-// newStore returns a store of registers that keeps a log on n1. outside is a directory that is not the node's.
+// newStore returns the system whose nodes are the program teststore. outside is a directory that is not the node's.
 func newStore(behavior, outside string) *systems.Server {
 	return &systems.Server{SystemName: "store",
 		Arguments: func(l cluster.Launch) []string {
-			return []string{storeCommand, behavior, l.Data, outside, l.Address, l.Peers[0].Address}
+			return []string{behavior, l.Data, outside, l.Address, l.Peers[0].Address, fmt.Sprint(":", cluster.ClientPort)}
 		},
 		Ask: func(ctx context.Context, url string, op workload.Op) (history.Value, error) {
 			if op.F == history.Write {
@@ -53,166 +43,4 @@ func newStore(behavior, outside string) *systems.Server {
 			}
 			return nil, err
 		}}
-}
-
-// lateDamage is how long after its start a store with a late behavior shows its damage.
-const lateDamage = 4 * time.Second
-
-func must(errs ...error) {
-	if err := errors.Join(errs...); err != nil {
-		log.Fatal(err)
-	}
-}
-
-// follower returns the handler of a node other than the first. If the behavior begins with "follower-", it forwards
-// requests, and keeps the value of a write in the file pending meanwhile. A crash may leave that behind.
-func follower(behavior, pending, first string) http.HandlerFunc {
-	_, missing := os.Stat(pending)
-	damaged := missing == nil
-	target, err := url.Parse(first)
-	must(err)
-	return func(w http.ResponseWriter, r *http.Request) {
-		switch write := r.URL.RawQuery != ""; {
-		case !strings.HasPrefix(behavior, "follower-"):
-			http.Redirect(w, r, first+r.URL.RequestURI(), http.StatusTemporaryRedirect)
-		case damaged && behavior == "follower-refuses-reads" && !write,
-			damaged && behavior == "follower-refuses-writes" && write:
-			http.Error(w, "stuck", http.StatusServiceUnavailable)
-		case damaged && behavior == "follower-is-empty-until-a-write" && !write:
-		default:
-			if write {
-				damaged = damaged && behavior != "follower-is-empty-until-a-write"
-				must(os.WriteFile(pending, []byte(r.URL.RawQuery), 0o644))
-				defer func() { must(os.Remove(pending)) }()
-			}
-			httputil.NewSingleHostReverseProxy(target).ServeHTTP(w, r)
-		}
-	}
-}
-
-// serveStore runs a node. Any other than the first redirects to that one, and exits if it is not there.
-func serveStore(behavior, dir, outside, address, first string) {
-	port := fmt.Sprint(":", cluster.ClientPort)
-	if address != first {
-		for try := 0; ; try++ {
-			if _, err := net.DialTimeout("tcp", first+port, 20*time.Millisecond); err == nil {
-				must(os.WriteFile(dir+"/joined", nil, 0o644))
-				must(http.ListenAndServe(port, follower(behavior, dir+"/pending", "http://"+first+port)))
-			} else if try == 2 && behavior == "impatient" {
-				log.Fatal("error: the first node is not there")
-			} else if behavior != "impatient" {
-				time.Sleep(100 * time.Millisecond) // a node that is never idle runs for maxAlone
-			}
-		}
-	}
-	work, err := os.Getwd()
-	if behavior == "unsynced-with-journal" {
-		must(os.MkdirAll("journal", 0o755))
-	}
-	if must(err, os.Chdir(dir)); behavior == "outside" {
-		must(os.Chdir(outside))
-	}
-	_, err = os.Stat("log.tmp")
-	damaged := err == nil // a crash has interrupted a compaction
-	if damaged && behavior == "refuses" {
-		log.Fatal("error: log.tmp is in the way")
-	}
-	if _, err := os.Stat("poison"); err == nil {
-		log.Fatal("panic: the files are poisoned")
-	}
-	if behavior == "forgets-and-logs" {
-		if _, err := os.Stat("checkpoint"); err != nil {
-			_ = os.Remove("log")
-		}
-	}
-	values := map[string]string{}
-	text, missing := os.ReadFile("log")
-	for line := range strings.Lines(string(text)) {
-		if line == "torn\n" {
-			break
-		}
-		if key, value, ok := strings.Cut(line, "="); ok && strings.HasSuffix(value, "\n") && !strings.Contains(line, "\x00") {
-			values[key] = strings.TrimSpace(value)
-		}
-	}
-	rewrite := func(name string) *os.File {
-		file, err := os.Create(name)
-		for key, value := range values {
-			must(err)
-			_, err = fmt.Fprintf(file, "%s=%s\n", key, value)
-		}
-		root, failed := os.Open(".")
-		must(err, failed, file.Sync(), os.Rename(name, "log"), root.Sync(), root.Close())
-		return file
-	}
-	name := "log.tmp"
-	if behavior == "in-place" && missing == nil {
-		name = "log"
-	}
-	var mu sync.Mutex
-	firstRead := sync.OnceValue(time.Now)
-	file, writes := rewrite(name), 0
-	if damaged && behavior == "survives-a-crash" {
-		fmt.Fprintln(os.Stderr, "panic: a helper has met an old file\n\ngoroutine 7 [running]:\nmain.helper()")
-	}
-	if damaged && behavior == "hides-later-writes" {
-		_, err := file.WriteString("torn\n")
-		must(err)
-	}
-	if damaged {
-		time.AfterFunc(lateDamage, func() { // like a background task
-			mu.Lock()
-			defer mu.Unlock()
-			switch behavior {
-			case "late-crash":
-				log.Fatal("panic: the compaction has met an old file")
-			case "late-loss":
-				clear(values)
-			}
-		})
-	}
-	must(http.ListenAndServe(port, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		mu.Lock()
-		defer mu.Unlock()
-		key, value := r.URL.Path[1:], r.URL.RawQuery
-		if value == "" {
-			if !damaged || behavior != "serves-too-early" || time.Since(firstRead()) > time.Second {
-				fmt.Fprint(w, values[key])
-			}
-			return
-		}
-		switch {
-		case damaged && behavior == "write-crashes":
-			log.Fatal("panic: the log is closed")
-		case damaged && behavior == "write-exits":
-			log.Fatal("the log is full")
-		case damaged && behavior == "write-is-dropped":
-			return
-		case damaged && behavior == "write-is-refused":
-			http.Error(w, "read-only", http.StatusServiceUnavailable)
-			return
-		case damaged && behavior == "write-destroys" && writes == 0 && len(values) > 0:
-			clear(values)
-		}
-		_, err := fmt.Fprintf(file, "%s=%s\n", key, value)
-		if must(err); !strings.HasPrefix(behavior, "unsynced") {
-			must(file.Sync())
-		}
-		switch {
-		case behavior == "poisoned" && value == "5": // as if a fault had done that, until a later write repairs it
-			must(os.WriteFile("poison", nil, 0o644))
-		case behavior == "poisoned" && value == "15":
-			_ = os.Remove("poison") // an image may lack it
-		case behavior == "unsynced-with-journal" && value == "15":
-			must(os.WriteFile(work+"/journal/1", nil, 0o644))
-		case behavior == "forgets-and-logs" && value == "15":
-			must(os.WriteFile("checkpoint", nil, 0o644), os.WriteFile(outside+"/status", nil, 0o644))
-		case behavior == "outside":
-			must(os.WriteFile(dir+"/last-write", []byte(value), 0o644))
-		}
-		if values[key], writes = value, writes+1; writes%8 == 0 {
-			must(file.Close())
-			file = rewrite("log.tmp")
-		}
-	})))
 }

@@ -38,6 +38,7 @@ type crashImages struct {
 	imageplan.Plan
 	recording *disktrace.Recording // nil if it does not
 	formed    time.Duration        // when the cluster had formed for the first time
+	tried     time.Duration        // when the trial of the membership requests began; 0 if there was none
 	announced bool                 // the early end of the recording has been reported
 	events    []nemesis.Event
 	handover  *imageplan.Handover // nil unless a part of the duration is left for live crashes
@@ -75,6 +76,21 @@ func (c *crashImages) repeatFirstStart(now time.Duration) (done func()) {
 	}
 	c.recording.Repeating(true)
 	return func() { c.recording.Repeating(false) }
+}
+
+// excluded returns the periods of a run that have no images. formation is as in the system's traits.
+func (c *crashImages) excluded(t record.Timeline, formation bool) []record.Span {
+	periods := crashimage.Excluded(c.events)
+	if !c.FirstStart || formation {
+		return append(periods, record.Span{From: math.MinInt64, To: t.Load})
+	}
+	if t.Formed > 0 { // those clusters had crashes of their own
+		periods = append(periods, record.Span{From: c.formed, To: t.Formed})
+	}
+	if c.tried > 0 { // its spare node need not serve, as under a fault that changes the members
+		periods = append(periods, record.Span{From: c.tried, To: t.Load})
+	}
+	return periods
 }
 
 // hasImages reports whether the environment has recorded the disks.
@@ -219,7 +235,7 @@ func (r *running) imageSetup(l *loop) (crashimage.Setup, error) {
 	s := crashimage.Setup{
 		Environment: r.cluster.(disktrace.Environment), Recording: r.images.recording, Coverage: r.crash.coverage,
 		Traits: traits, Exits: r.exitRules(), Triggers: crashfault.Config{Action: "kill"}.Triggers(r.cluster),
-		Clock: r.clock, Timeline: l.timeline, Excluded: crashimage.Excluded(r.images.events),
+		Clock: r.clock, Timeline: l.timeline, Excluded: r.images.excluded(l.timeline, traits.Formation),
 		Ops: evidence.Ops, Load: l.loaded, Known: r.info.Known, Dir: r.Run.Dir(),
 		Check: checker.Options{Model: check.Model, Isolation: check.Isolation, Queue: check.Queue,
 			Consistency: consistencyOfImages(check.Consistency, r.Options.Nodes),
@@ -230,11 +246,6 @@ func (r *running) imageSetup(l *loop) (crashimage.Setup, error) {
 	}
 	for _, e := range r.images.events {
 		s.LastID = max(s.LastID, e.ID)
-	}
-	if !r.images.FirstStart || traits.Formation {
-		s.Excluded = append(s.Excluded, record.Span{From: math.MinInt64, To: l.timeline.Load})
-	} else if l.timeline.Formed > 0 { // those clusters had crashes of their own
-		s.Excluded = append(s.Excluded, record.Span{From: r.images.formed, To: l.timeline.Formed})
 	}
 	settings := r.Options.Settings()
 	settings.Clients, settings.Readers = 1, 0

@@ -140,3 +140,12 @@ func TestImagesAfterAFailureThatMustHideNoOther(t *testing.T) {
 		require.Equal(t, c.want.Until > 0, ok, name)
 	}
 }
+
+// Catches an outage that is reported because the removed spare node of the trial does not serve on an image.
+func TestTheTrialOfMembershipRequestsHasNoImages(t *testing.T) {
+	images := crashImages{Plan: imageplan.Plan{FirstStart: true}, formed: 1, tried: 3}
+	timeline := record.Timeline{Formed: 2, Load: 5}
+	require.Equal(t, []record.Span{{From: 1, To: 2}, {From: 3, To: 5}}, images.excluded(timeline, false))
+	images.tried = 0
+	require.Equal(t, []record.Span{{From: 1, To: 2}}, images.excluded(timeline, false))
+}

@@ -35,6 +35,7 @@ func (r *running) tryMembership(l *loop) bool {
 		return true
 	}
 	begun := l.begin(stepTrial)
+	r.images.tried = begun
 	steps, err := l.runTrial(thorough)
 	if len(steps) == 0 || l.interrupted || l.ended {
 		return false

@@ -174,22 +174,40 @@ func (r *running) Fault(e nemesis.Event) error {
 		if !r.disks.faulted {
 			r.disks.after, _ = r.diskCounts()
 		}
-		off := 0
-		for node, process := range e.Processes {
-			if process.Lost != nil && r.disks.firstLoss[node].IsZero() {
-				r.disks.firstLoss[node] = r.clock.Add(e.Start)
-			}
-			if process.Lost != nil || r.disks.obstacle != "" && process.State == "dead" {
-				off++
-			}
-		}
-		r.disks.faulted, r.disks.mostOff = true, max(r.disks.mostOff, off)
+		r.disks.faulted = true
+		r.disks.noteKills(r.clock, nemesis.ScriptAction{Install: e, Heal: e})
+	}
+	if r.disks.watched {
+		r.disks.noteKills(r.clock, e.AllActions()...)
 	}
 	if r.images.recording != nil {
 		r.images.events = append(r.images.events, e)
 		r.announceEndOfRecording()
 	}
 	return r.Run.Fault(e)
+}
+
+// noteKills takes in the actions of one fault, whose times count from clock. Those that overlap had their nodes off at
+// once.
+func (d *diskUse) noteKills(clock time.Time, actions ...nemesis.ScriptAction) {
+	for _, a := range actions {
+		off := map[string]bool{}
+		for _, active := range actions {
+			if active.Install.Start > a.Install.Start || active.Heal.Start < a.Install.Start {
+				continue
+			}
+			for node, process := range active.Install.Processes {
+				if process.Lost != nil && d.firstLoss[node].IsZero() {
+					d.firstLoss[node] = clock.Add(active.Install.Start)
+				}
+				killed := process.State == "dead" && active.Name != nemesis.Terminate
+				if process.Lost != nil || d.obstacle != "" && killed {
+					off[node] = true
+				}
+			}
+		}
+		d.mostOff = max(d.mostOff, len(off))
+	}
 }
 
 // report adds power losses that may not have touched any data to the run's record. They keep a run from passing if a

@@ -2,10 +2,12 @@ package runner
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/record"
+	"coup/cluster"
 	"coup/internal/results/rundir"
 	"coup/nemesis"
 	"coup/nemesis/catalogue"
@@ -52,5 +54,36 @@ func TestAPowerLossThatCouldTouchNoDataIsNotProven(t *testing.T) {
 		c.use.report(&info, c.nodes, c.services)
 		require.Len(t, info.Findings, c.findings, name)
 		require.Len(t, info.Scope.Notes, c.notes, name)
+	}
+}
+
+// Catches a pass of the script "crash all; start all" on a system that keeps its data out of reach.
+func TestTheKillsOfAScriptArePowerLosses(t *testing.T) {
+	kill := func(node string, from, to time.Duration) nemesis.ScriptAction {
+		dead := map[string]cluster.ProcessState{node: {State: "dead", Lost: new(cluster.LostData)}}
+		return nemesis.ScriptAction{Install: nemesis.Event{Start: from, Processes: dead},
+			Heal: nemesis.Event{Start: to, Result: nemesis.ResultHealed}}
+	}
+	for want, kills := range map[int][]nemesis.ScriptAction{
+		1: {kill("n1", 1, 2), kill("n2", 3, 4), kill("n3", 5, 6)},
+		2: {kill("n1", 1, 9), kill("n2", 3, 4), kill("n3", 5, 6)},
+		3: {kill("n1", 1, 9), kill("n2", 2, 9), kill("n3", 3, 9)},
+	} {
+		run, err := rundir.Create(t.TempDir(), rundir.Info{Name: "run"})
+		require.NoError(t, err)
+		r := &running{Run: run, clock: time.Now(), disks: diskUse{watched: true, firstLoss: map[string]time.Time{}}}
+		require.NoError(t, r.Fault(nemesis.Event{Phase: nemesis.Heal, Combination: &nemesis.Combination{Actions: kills}}))
+		require.NoError(t, run.Close())
+		require.Equal(t, want, r.disks.mostOff)
+		require.Equal(t, r.clock.Add(1), r.disks.firstLoss["n1"])
+	}
+}
+
+func TestACleanStopIsNoPowerLossEvenIfNoKillCouldBeOne(t *testing.T) {
+	dead := nemesis.Event{Processes: map[string]cluster.ProcessState{"n1": {State: "dead"}}}
+	for name, want := range map[string]int{"": 1, nemesis.Terminate: 0} {
+		use := diskUse{obstacle: "shared"}
+		use.noteKills(time.Now(), nemesis.ScriptAction{Name: name, Install: dead})
+		require.Equal(t, want, use.mostOff, name)
 	}
 }

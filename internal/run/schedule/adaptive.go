@@ -28,6 +28,9 @@ type adaptive struct {
 	scriptTime   time.Duration // the total of all scripts
 	optionalFrom time.Duration // when the first optional episode began, plus the time of later essentials
 
+	finished    bool          // no further episode of a light cluster fits into its time
+	dismissedAt time.Duration // when an active fault first saw the dismissal; 0 until then
+
 	turn         *turn // the strategy of the current episode; nil for a required fault
 	duty         *duty // what the current episode is for, if it is for an essential
 	episodeBegan time.Duration
@@ -85,6 +88,7 @@ func newAdaptive(spec Spec, run Run) *adaptive {
 	if a.leaveEssentials(); run.Team.Additional {
 		a.leaveCandidates()
 	} else {
+		a.advanceCandidates()
 		a.backlog = newBacklog(spec, a.rotation)
 	}
 	if spec.Shuffle {
@@ -143,6 +147,9 @@ func (a *adaptive) nextMove(now time.Duration) (wake time.Duration) {
 	}
 	a.lastID++
 	a.backlog.played(move.Fault)
+	if player.IsRandom(a.faults[move.Fault]) && !a.spec.Shuffle { // another one is not worth any overtime
+		a.rotation.forbidOverrun(move.Fault)
+	}
 	entry := nemesis.Planned{ID: a.lastID, Seed: a.spec.Seed, Fault: move.Fault, At: now - a.start, HealAt: now - a.start,
 		Prefer: move.Prefer}
 	if !move.Hold.Tested {
@@ -198,6 +205,9 @@ func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 	}
 	var first strategy.Move
 	opening := a.rotation.opens()
+	if !opening && a.run.Team.Opened != nil {
+		a.run.Team.Opened()
+	}
 	if !opening && a.run.Team.Light > 0 {
 		a.rotation.keepRandomEpisodes(a.run.Team.Light)
 	}
@@ -210,6 +220,7 @@ func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 	} else if overdue != "" {
 		a.turn, first = a.rotation.take(overdue)
 	} else if a.turn, first = a.rotation.next(elapsed, a.spec.Duration-elapsed); a.turn == nil {
+		a.finished = a.rotation.onlyRandom
 		return nil
 	}
 	dice := strategy.Dice{Rand: random.Stream(a.spec.Seed, fmt.Sprint("episode ", len(a.lane.plan))),
@@ -308,7 +319,11 @@ func (a *adaptive) Injected(l *Lane, e nemesis.Event, waited time.Duration) {
 // HealAt implements Schedule.
 func (a *adaptive) HealAt(l *Lane, now time.Duration) time.Duration {
 	confirmed := l.Active.Install.End
-	if a.combining(l) && now >= a.end()+scriptOvertime && !a.hold.Tested &&
+	if a.run.Team.dismissed() {
+		a.dismissedAt = cmp.Or(a.dismissedAt, now)
+	}
+	overdue := now >= a.end()+scriptOvertime || a.dismissedAt > 0 && now >= a.dismissedAt+dismissalGrace
+	if a.combining(l) && overdue && !a.hold.Tested &&
 		player.IsRandom(a.faults[l.Active.Install.Fault]) {
 		return now // a requirement that has begun is still decided; a user's script goes on to its end
 	}
@@ -372,6 +387,6 @@ func (a *adaptive) Polled(s Status) {
 
 // Over implements Schedule. The workload outlasts its duration for an active fault, and for the required ones.
 func (a *adaptive) Over(now time.Duration, expired bool) bool {
-	expired = expired || a.run.Team.dismissed() && len(a.moves) == 0 && a.lane.exhausted()
+	expired = expired || (a.finished || a.run.Team.dismissed()) && len(a.moves) == 0 && a.lane.exhausted()
 	return expired && a.lane.Idle() && (!a.owes() || now >= a.end()+a.spec.Overtime)
 }

@@ -16,7 +16,7 @@ func combinationStrategies(spec Spec) []strategy.Strategy {
 	}
 	return []strategy.Strategy{{
 		Name: player.CombinationFault, Share: 900, Length: 5 * time.Second, Opening: -1,
-		First: []move{{Fault: player.CombinationFault}},
+		First: []move{{Fault: player.CombinationFault, Load: strategy.Light}},
 		Episode: func(d dice, first move) []move {
 			// The health probe has shown the damage in memory. A restart shows the damage on the disks.
 			all := []move{{Fault: "kill-all", After: strategy.WhenServing}}

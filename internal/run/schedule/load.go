@@ -14,6 +14,7 @@ type loadShape struct {
 
 	current     strategy.Load
 	burst, lull bool
+	light       bool
 	lullFollows bool          // the current move has begun with a burst
 	focusUntil  time.Duration // when the focus ends at the latest; 0 if there is none
 }
@@ -22,6 +23,7 @@ type loadShape struct {
 func (s *loadShape) set(load strategy.Load, focusLimit time.Duration) {
 	s.setRate(&s.burst, load == strategy.Burst, workload.BurstBegan, workload.BurstEnded)
 	s.setRate(&s.lull, load == strategy.Lull, workload.LullBegan, workload.LullEnded)
+	s.setRate(&s.light, load == strategy.Light, workload.LightBegan, workload.LightEnded)
 	s.current, s.lullFollows = load, load == strategy.Burst
 	s.endFocusAt(workload.Never)
 	if load == strategy.Focus {
@@ -56,7 +58,20 @@ func (s *loadShape) endFocusAt(now time.Duration) {
 }
 
 func (s *loadShape) endBurst() { s.setRate(&s.burst, false, workload.BurstBegan, workload.BurstEnded) }
-func (s *loadShape) endLull()  { s.setRate(&s.lull, false, workload.LullBegan, workload.LullEnded) }
+
+// audit turns a light phase into a lull, so that the readers check the nodes at their full rate.
+func (s *loadShape) audit() {
+	if s.light {
+		s.setRate(&s.lull, true, workload.LullBegan, workload.LullEnded)
+		s.setRate(&s.light, false, workload.LightBegan, workload.LightEnded)
+	}
+}
+
+// endLull ends a lull or a light phase.
+func (s *loadShape) endLull() {
+	s.setRate(&s.lull, false, workload.LullBegan, workload.LullEnded)
+	s.setRate(&s.light, false, workload.LightBegan, workload.LightEnded)
+}
 
 // setRate begins or ends a change of the rate.
 func (s *loadShape) setRate(active *bool, on bool, began, ended workload.NoticeKind) {

@@ -29,9 +29,21 @@ func TestAFocusEndsSoonAfterHealingOrAtItsLimit(t *testing.T) {
 	}
 }
 
+// Catches readers that stay slow while they are to find the damage of a script.
+func TestAnAuditSpeedsUpOnlyTheReaders(t *testing.T) {
+	var notices []workload.NoticeKind
+	load := loadShape{notify: func(kind workload.NoticeKind) { notices = append(notices, kind) }, mayChangeRate: true}
+	load.audit()
+	load.set(strategy.Light, 0)
+	load.audit()
+	load.endLull()
+	require.Equal(t, []workload.NoticeKind{workload.LightBegan, workload.LullBegan, workload.LightEnded,
+		workload.LullEnded}, notices)
+}
+
 func TestAReplayRepeatsTheLoad(t *testing.T) {
 	for recorded, want := range map[string][]workload.NoticeKind{
-		"burst": {workload.BurstBegan}, "lull": {workload.LullBegan}, "steady": nil,
+		"burst": {workload.BurstBegan}, "lull": {workload.LullBegan}, "light": {workload.LightBegan}, "steady": nil,
 	} {
 		var notices []workload.NoticeKind
 		spec := defaultSpec(t, 3)

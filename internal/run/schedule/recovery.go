@@ -135,7 +135,7 @@ func (p *pacer) recoversFromScript(now time.Duration) bool {
 		return true
 	}
 	p.progress.healthy = cmp.Or(p.progress.healthy, now)
-	p.load.endLull()
+	p.load.audit()
 	return now < p.progress.healthy+scriptReadTime
 }
 

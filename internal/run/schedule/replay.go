@@ -37,7 +37,6 @@ func (r *replay) Next(l *Lane, now time.Duration) (*Step, time.Duration) {
 // nextEntry enqueues the next recorded fault if its time has come. Otherwise it returns when to try again.
 func (r *replay) nextEntry(now time.Duration) (wake time.Duration) {
 	if len(r.script) > 0 && r.recoversFromScript(now) {
-		r.load.endLull()
 		return now + pollInterval
 	}
 	if len(r.script) == 0 || r.script[0].Follows != r.previous.ID {

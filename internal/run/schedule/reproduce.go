@@ -54,7 +54,6 @@ func stateOf(p nemesis.Planned) nemesis.State { return *cmp.Or(p.State, &nemesis
 // nextEntry enqueues the next fault if the cluster is in its state. Otherwise it returns when to try again.
 func (r *reproduction) nextEntry(now time.Duration) (wake time.Duration) {
 	if len(r.script) > 0 && r.recoversFromScript(now) {
-		r.load.endLull()
 		return now + pollInterval
 	}
 	if len(r.script) == 0 && !r.repeat(now) {

@@ -126,7 +126,7 @@ var builtIn = []strategy.Strategy{
 	{
 		// Its races are between membership requests, and it lasts so long that the usual load would cost a whole cluster.
 		Name: "reconfiguration", Share: 14, Length: 8 * time.Second,
-		First: []move{{Fault: "concurrent-reconfig", Load: strategy.Lull}},
+		First: []move{{Fault: "concurrent-reconfig", Load: strategy.Light}},
 		Episode: func(d dice, first move) []move {
 			// Injection plays several rounds. Further ones have random scenarios, for which a short run has no time.
 			if d.Opening { // the fault restarts a node itself, and even a short run should change roles
@@ -138,7 +138,10 @@ var builtIn = []strategy.Strategy{
 			return restartTwice(d, first)
 		},
 	},
-	{Name: "roles", Share: 400, Length: 7 * time.Second, Opening: -1, MinNodes: 3, First: []move{{Fault: player.ChangeRoles}}},
+	{
+		Name: "roles", Share: 400, Length: 10 * time.Second, Opening: -1, MinNodes: 3,
+		First: []move{{Fault: player.ChangeRoles, Load: strategy.Light}},
+	},
 	{Name: "bare majority", Share: 14, Length: 3 * time.Second, First: []move{{Fault: catalogue.IsolateMinority}}},
 	{
 		// A system whose leader's disk hangs may wait for that disk, so this hold does not wait for clients.

@@ -17,6 +17,8 @@ type Team struct {
 	Additional bool
 	// Light numbers the additional clusters that play only random episodes once the opening is over, from 1.
 	Light int
+	// Opened, if not nil, is called when this cluster finds that all moves of the opening have been claimed.
+	Opened func()
 	// Dismissed, if not nil, reports whether the workload should end after the current episode.
 	Dismissed func() bool
 	// Failover, if not nil, passes the measured time of a failover to the clusters that have measured none. Random
@@ -68,6 +70,20 @@ func (a *adaptive) leaveCandidates() {
 	for _, fault := range weakerInSmallClusters {
 		if t, _ := a.rotation.take(fault); t != nil {
 			t.spent += t.cost
+		}
+	}
+}
+
+// advanceCandidates makes the first cluster of a team begin with the moves that smaller ones leave to it. They would
+// otherwise follow its long essentials, when a run of a minute is over.
+func (a *adaptive) advanceCandidates() {
+	const urgency = 4
+	if a.spec.Nodes < 5 || a.run.Team.Failover == nil {
+		return
+	}
+	for _, fault := range weakerInSmallClusters {
+		if t, _ := a.rotation.find(fault); t != nil {
+			t.cost /= urgency
 		}
 	}
 }

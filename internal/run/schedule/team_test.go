@@ -140,6 +140,45 @@ func TestALightClusterSharesTheOpeningAndThenPlaysOnlyRandomEpisodes(t *testing.
 	}
 }
 
+// Catches a verdict that waits for the script of a light cluster, and a cluster that idles at the full rate.
+func TestALightClusterEndsWhenNoScriptFits(t *testing.T) {
+	faults, err := catalogue.Parse(catalogue.Default)
+	require.NoError(t, err)
+	opened := false
+	team := Team{Additional: true, Light: 1, Claim: func(string) bool { return false }, Opened: func() { opened = true }}
+	a := newAdaptive(Spec{Faults: faults, Nodes: 3, Duration: time.Minute, Adaptive: true}, Run{Team: team})
+	require.Equal(t, player.CombinationFault, a.nextEpisode(54 * time.Second)[0].Fault)
+	require.True(t, opened)
+	require.False(t, a.Over(54*time.Second, false))
+	require.Empty(t, a.nextEpisode(56*time.Second))
+	require.True(t, a.Over(56*time.Second, false))
+}
+
+func TestTheFirstClusterBeginsWithTheMovesThatSmallerOnesLeave(t *testing.T) {
+	faults, err := catalogue.Parse(catalogue.Default)
+	require.NoError(t, err)
+	a := newAdaptive(Spec{Faults: faults, Nodes: 5, Duration: time.Minute, Adaptive: true},
+		Run{Team: Team{Failover: new(sharedDuration)}})
+	a.duties = nil
+	var played []string
+	for range 5 {
+		played = append(played, a.nextEpisode(time.Second)[0].Fault)
+	}
+	require.Subset(t, played, weakerInSmallClusters)
+}
+
+// Catches a run without any script, because its first cluster is busy with the essentials and its opening is long.
+func TestTheFirstAdditionalClusterPlaysScriptsDuringTheOpening(t *testing.T) {
+	faults, err := catalogue.Parse(catalogue.Default)
+	require.NoError(t, err)
+	for light, plays := range map[int]bool{1: true, 2: false} {
+		a := newAdaptive(Spec{Faults: faults, Nodes: 3, Duration: time.Minute, Adaptive: true},
+			Run{Team: Team{Additional: true, Light: light}})
+		a.nextEpisode(time.Second)
+		require.Equal(t, plays, a.nextEpisode(20 * time.Second)[0].Fault == player.CombinationFault)
+	}
+}
+
 type sharedDuration struct{ time.Duration }
 
 func (s *sharedDuration) Store(d time.Duration) { s.Duration = d }

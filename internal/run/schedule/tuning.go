@@ -63,7 +63,9 @@ const (
 	// milliseconds, before any timeout of the other nodes has expired.
 	shortestPartition = 1500 * time.Millisecond
 	// scriptOvertime is how long a random script may outlast the run's duration, so that it reaches its tests.
-	scriptOvertime = 6 * time.Second
+	scriptOvertime = 4 * time.Second
+	// dismissalGrace is how long it may outlast the dismissal of its cluster.
+	dismissalGrace = 3 * time.Second
 	// maxMisses is how often in a row an optional fault may have no effect before the run stops spending time on it.
 	maxMisses = 2
 	// maxEssentialTries is how many episodes an essential gets before it is left to its strategy.

@@ -26,6 +26,12 @@ var bugs = []bug{
 		active: lostSnapshots,
 	},
 	{
+		link: "https://github.com/etcd-io/etcd/issues/17223",
+		signatures: []string{
+			"crash: panic: runtime error: invalid memory address or nil pointer dereference in bbolt.(*Tx).Bucket"},
+		active: readsAfterRemoval,
+	},
+	{
 		link:       "https://github.com/hashicorp/raft/issues/612",
 		signatures: []string{"node does not recover", "outage"},
 		active:     stuckPipelines,
@@ -77,6 +83,23 @@ func lostSnapshots(logs []line) (found []record.Span) {
 			current[l.node] = state{revision: entry.Revision}
 		case "restored mvcc store":
 			installed[l.node] = state{entry.Index, current[l.node].revision}
+		}
+	}
+	return found
+}
+
+// exitTime is far longer than a member of etcd takes to exit after its removal.
+const exitTime = 3 * time.Second
+
+// readsAfterRemoval finds the moments at which a member of etcd panicked in a read while its removal made it stop.
+func readsAfterRemoval(logs []line) (found []record.Span) {
+	removed := map[string]time.Duration{}
+	for _, l := range logs {
+		if strings.Contains(l.text, `"msg":"server error","error":"the member has been permanently removed`) {
+			removed[l.node] = l.at
+		}
+		if at, was := removed[l.node]; was && l.at-at <= exitTime && strings.Contains(l.text, "(*baseReadTx).UnsafeRange") {
+			found = append(found, record.Span{From: l.at, To: l.at})
 		}
 	}
 	return found

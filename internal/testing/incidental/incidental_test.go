@@ -20,6 +20,9 @@ n2 {"msg":"restored mvcc store","consistent-index":245}
 n2 {"msg":"Skipping snapshot backend","consistent-index":245,"snapshot-index":245}
 n2 {"msg":"kvstore restored","current-rev":59}
 `
+	removal = `n1 {"msg":"server error","error":"the member has been permanently removed from the cluster"}
+`
+	panickingRead = " go.etcd.io/etcd/server/v3/storage/backend.(*baseReadTx).UnsafeRange(0x22ab7c16e9b0)\n"
 	stuckPipeline = `n1 [INFO]  raft: pipelining replication: peer="{Voter n3 10.77.0.13:7000}"
 n3 [ERROR] raft: failed to append to logs: error="input/output error"
 `
@@ -67,6 +70,8 @@ func TestAFailureNeedsTheSignatureAndTheMechanism(t *testing.T) {
 	lost := checker.Failure{Signature: "lost write", At: 64 * time.Second}
 	outage := checker.Failure{Signature: "outage", At: lost.At}
 	wentBack := checker.Failure{Signature: "term went back", At: lost.At}
+	crash := checker.Failure{At: lost.At,
+		Signature: "crash: panic: runtime error: invalid memory address or nil pointer dereference in bbolt.(*Tx).Bucket"}
 	mixed := checker.Failure{Signature: lost.Signature, Variants: []checker.Variant{{Signature: "vote changed"}}}
 	for name, c := range map[string]struct {
 		logs    string
@@ -79,6 +84,8 @@ func TestAFailureNeedsTheSignatureAndTheMechanism(t *testing.T) {
 		"other signature":     {lostSnapshot, outage, false},
 		"other variant":       {lostSnapshot, mixed, false},
 		"earlier failure":     {lostSnapshot, checker.Failure{Signature: lost.Signature, At: time.Second}, false},
+		"read after removal":  {removal + "n1" + panickingRead, crash, true},
+		"another's removal":   {removal + "n2" + panickingRead, crash, false},
 		"stuck pipeline":      {stuckPipeline, outage, true},
 		"aborted pipeline":    {stuckPipeline + "n1" + abort, outage, false},
 		"another's pipeline":  {stuckPipeline + "n2" + abort, outage, true},

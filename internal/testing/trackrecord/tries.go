@@ -137,7 +137,7 @@ func (r *runner) try(arguments string, wanted func(checker.Failure) bool, counts
 			await(ctx, results, wanted)
 		}()
 	}
-	child, err := process.Child{Program: r.coup,
+	child, err := process.Child{Program: r.coup, Standalone: wanted != nil,
 		Arguments: append(words(arguments), "--json", "--results", results)}.Run(ctx, context.Background())
 	var report checker.Report
 	if err == nil {
@@ -149,9 +149,12 @@ func (r *runner) try(arguments string, wanted func(checker.Failure) bool, counts
 	t = try{Run: arguments, Verdict: report.Verdict, Failures: report.DistinctFailures, Took: child.Took,
 		Stopped: ctx.Err() != nil}
 	if wanted != nil { // the verdict of a search has only the first cause of each signature
-		t.Failures = append(t.Failures, slices.DeleteFunc(failuresIn(results), func(f checker.Failure) bool {
-			return !wanted(f)
-		})...)
+		for _, f := range failuresIn(results) {
+			same := func(other checker.Failure) bool { return other.Signature == f.Signature && other.Cause == f.Cause }
+			if wanted(f) || !slices.ContainsFunc(t.Failures, same) {
+				t.Failures = append(t.Failures, f)
+			}
+		}
 	}
 	if len(report.Reasons) > 0 {
 		t.Reason = report.Reasons[0]
@@ -162,6 +165,9 @@ func (r *runner) try(arguments string, wanted func(checker.Failure) bool, counts
 	log.Printf("  %s after %.0f s. %s", t.Verdict, t.Took.Seconds(), t.Reason.Text)
 	for _, f := range t.Failures {
 		log.Printf("  signature %q, cause %q", f.Signature, f.Cause)
+	}
+	if counts(t) && wanted != nil { // the other bugs of a release have the same default run
+		r.done[arguments] = t
 	}
 	if !counts(t) || r.path == "" {
 		return t, nil

@@ -10,7 +10,7 @@ import coup
 class Counter:
     def __init__(self, host: str, port: int) -> None:
         retried = [redis.ConnectionError] if "retry" in sys.argv else []
-        self.redis = redis.Redis(host, port, socket_timeout=5, retry_on_error=retried)
+        self.redis = redis.Redis(host, port, socket_timeout=5, retry_on_error=retried)  # type: ignore[call-overload]
 
     def close(self) -> None:
         self.redis.connection_pool.disconnect()

@@ -269,6 +269,9 @@ func outcome(a Answer, err error) line {
 			}
 		}
 	}
+	if a.Applied == 0 { // it is omitted then, and a hash needs its index
+		a.StateHash = ""
+	}
 	var network *net.OpError
 	switch {
 	case err == nil:

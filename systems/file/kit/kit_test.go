@@ -82,6 +82,12 @@ func TestResults(t *testing.T) {
 	require.True(t, outcome(Answer{}, ErrImpossible).Impossible)
 }
 
+// Catches a new node that coup takes for a broken client, because it has a hash but has applied nothing.
+func TestAHashIsSentOnlyWithItsIndex(t *testing.T) {
+	require.Empty(t, outcome(Answer{StateHash: "empty"}, nil).StateHash)
+	require.Equal(t, "full", outcome(Answer{Applied: 1, StateHash: "full"}, nil).StateHash)
+}
+
 // Catches a library that follows a redirect to a server that the user has not named.
 func TestRedirectsStayAtTheEndpoints(t *testing.T) {
 	var strayed atomic.Bool

@@ -391,14 +391,23 @@ func TestKillStarting(t *testing.T) {
 			require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 			r := in.(nemesis.Periodic)
 			for range 5 {
-				require.Positive(t, r.Rest())
-				r.Act(t.Context())
-				require.Equal(t, "dead", s.Processes[out.Targets[0]].State)
+				for _, state := range []string{"running", "dead"} {
+					require.Positive(t, r.Rest())
+					require.LessOrEqual(t, r.Rest(), 300*time.Millisecond)
+					time.Sleep(r.Rest())
+					r.Act(t.Context())
+					require.Equal(t, state, s.Processes[out.Targets[0]].State)
+				}
 			}
 			healed := in.Heal(t.Context())
 			require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 			require.Empty(t, healed.Reason)
 			require.Equal(t, 7, healed.Crashes)
+			require.Len(t, healed.Parts, 7)
+			for i, kill := range healed.Parts[1:] {
+				require.Equal(t, "dead", kill.Install.Processes[out.Targets[0]].State)
+				require.Greater(t, kill.Install.Start, healed.Parts[i].Heal.End, "each kill has its own times")
+			}
 			require.Equal(t, 5+7, s.PIDs, "each crash is counted, and followed by a start")
 			require.Equal(t, nemesis.ResultHealed, in.Heal(t.Context()).Result, "healing twice")
 		})
@@ -413,6 +422,70 @@ func TestKillStarting(t *testing.T) {
 			require.Equal(t, heal, in.Heal(t.Context()).Result)
 		})
 	}
+}
+
+// lossyCluster loses one appended byte more with each kill, and from some kill on only pretends to restart a node.
+type lossyCluster struct {
+	*fileCluster
+	kills, honestKills int
+}
+
+func (c *lossyCluster) Kill(ctx context.Context, node string) error {
+	c.kills++
+	return c.fileCluster.Kill(ctx, node)
+}
+
+func (c *lossyCluster) Restart(ctx context.Context, node string) error {
+	if c.kills > c.honestKills {
+		return nil
+	}
+	return c.fileCluster.Restart(ctx, node)
+}
+
+func (c *lossyCluster) Process(ctx context.Context, node string) (cluster.ProcessState, error) {
+	state, err := c.fileCluster.Process(ctx, node)
+	if state.State == "dead" {
+		state.Lost = &cluster.LostData{Appended: int64(c.kills)}
+	}
+	return state, err
+}
+
+func TestKillStartingRecordsAllLossesAndAFailedRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &lossyCluster{fileCluster: newFileCluster(t, 3), honestKills: 1}
+		in, out := named("kill-starting").Install(t.Context(), c, asking{leaders{"n2"}, counter{c.fileCluster}}, random(1))
+		require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
+		require.EqualValues(t, 1+2, out.Processes[out.Targets[0]].Lost.Appended)
+
+		in.(nemesis.Periodic).Act(t.Context())
+		require.Negative(t, in.(nemesis.Periodic).Rest())
+		c.honestKills = c.kills
+		healed := in.Heal(t.Context())
+		require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
+		require.Contains(t, healed.StepError(), "did not start")
+		require.EqualValues(t, 1, healed.Parts[0].Install.Processes[out.Targets[0]].Lost.Appended)
+	})
+}
+
+// followsNobody is a cluster in which no node knows a leader.
+type followsNobody struct{ counter }
+
+func (c followsNobody) Status(ctx context.Context, node string) (api.Status, error) {
+	status, err := c.counter.Status(ctx, node)
+	status.Leader = ""
+	return status, err
+}
+
+func TestKillStartingIsNotHealedUntilTheNodeHasCaughtUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newFileCluster(t, 3)
+		view := asking{leaders{"n2"}, followsNobody{counter{s}}}
+		in, out := named("kill-starting").Install(t.Context(), s, view, random(1))
+		require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
+		healed := in.Heal(t.Context())
+		require.Equal(t, nemesis.ResultNotHealed, healed.Result)
+		require.Contains(t, healed.Reason, `its leader is ""`)
+	})
 }
 
 // Catches a fail-read fault that is not proven, because the node responded from memory or was never broken, and a wrong
@@ -517,6 +590,14 @@ func TestRollingUpgrade(t *testing.T) {
 				require.Contains(t, healed.Reason, c.back)
 				require.Empty(t, healed.Untested)
 				require.Equal(t, c.back == "", healed.Reason == "")
+				if c.back == "" {
+					require.Len(t, healed.Parts, 10, "each node is stopped twice")
+					for _, stop := range healed.Parts {
+						node := stop.Install.Targets[0]
+						require.Equal(t, "dead", stop.Install.Processes[node].State)
+						require.Equal(t, "running", stop.Heal.Processes[node].State)
+					}
+				}
 				require.True(t, s.Whole())
 				for _, id := range nemesis.IDs(s) {
 					want := ""

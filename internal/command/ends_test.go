@@ -87,6 +87,7 @@ func TestStopAtAFailedFirstStartInNamespaces(t *testing.T) {
 			require.Equal(t, record.Unavailable.ExitCode(), code, out)
 			require.Contains(t, out, "during the first start")
 			require.Equal(t, !stop, strings.Contains(out, "warm up"), out)
+			require.Equal(t, !stop, strings.Contains(out, "wait for a leader"), out)
 		})
 	}
 }

@@ -36,7 +36,7 @@ func (r *running) watchClient(world *realtime, l *loop) (finish func()) {
 	}
 	w := &clientWatch{status: &world.status, loop: l, futile: map[string]int{}}
 	l.track(w)
-	l.live.owed = eventsForDiagnosis
+	l.live.diagnosable = eventsForDiagnosis
 	return func() {
 		for _, text := range w.diagnoses() {
 			if text != "" && !slices.Contains(l.problems, text) {

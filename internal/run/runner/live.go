@@ -41,7 +41,9 @@ type liveCheck struct {
 	cutoff    time.Duration
 	stoppedAt time.Duration // when a progress report first saw that the run stops; 0 until then
 	hangs     bool          // the run has proven an outage that continues, which ends it in any case
-	owed      int           // how many more events the history needs before a violation stops the run
+	// diagnosable is how many events the warm-up must record before a violation in it stops the run.
+	diagnosable int
+	owed        int // how many of those are missing; 0 outside the warm-up
 }
 
 // newLiveCheck returns the check for a run. It does nothing unless the run is observed or stops at a violation.

@@ -118,6 +118,7 @@ func (l *loop) warmUp() workload.Load {
 	l.timeline.Load = begun
 	l.phase()
 	l.left = begun + o.Duration
+	l.live.owed = l.live.diagnosable
 	g := l.workload.Load(workload.Options{
 		Seed: o.Seed, Nodes: l.nodes, Rate: o.Rate, Concurrency: o.Concurrency, Keys: o.Keys, KeyPrefix: o.KeyPrefix,
 		Until:      workload.Never, // the loop ends it

@@ -136,7 +136,7 @@ type Outcome struct {
 	Pods         []cluster.PodState `json:"pods,omitempty"`
 	ControlPlane *ControlPlaneProof `json:"control_plane,omitempty"`
 	Lapses       []Lapse            `json:"lapses,omitempty"` // set on healing
-	// Parts is set on healing a built-in script to its actions. The other fields describe the fault as a whole.
+	// Parts is set on healing a compound fault to its actions. The other fields describe the fault as a whole.
 	Parts []ScriptAction `json:"parts,omitempty"`
 	// Breach describes forbidden behavior by a node. It makes the run's verdict a violation.
 	Breach string `json:"breach,omitempty"`

@@ -47,9 +47,8 @@ type connectionFault struct {
 	// late, if not nil, is the script that sets the traps and causes the event that held bytes wait for. Its name for
 	// the node is victim.
 	late *player.Scripted
-	// then, if not nil, causes that event instead, once the traps have had their effect. Such a fault takes no value.
-	then func(ctx context.Context, s *nemesis.Scene, traps *primitive.TrapSet, o nemesis.Outcome) (nemesis.Installed,
-		nemesis.Outcome)
+	// sparesClients means that it sets no trap for them, so it takes no value.
+	sparesClients bool
 }
 
 // on fills in f.
@@ -62,13 +61,13 @@ func (c connectionFault) on(f nemesis.Fault) nemesis.Fault {
 	if c.late != nil {
 		f = c.scripted().On(f)
 	}
-	if f.HoldsMessages = c.late != nil || c.then != nil; f.Class == "" {
+	if f.HoldsMessages = c.late != nil; f.Class == "" {
 		f.Class = nemesis.ClassNetwork
 	}
 	if c.party == partyNodes {
 		f.Minimum = max(f.Minimum, 2)
 	}
-	if c.then == nil {
+	if !c.sparesClients {
 		f.Value = parties.Value(c.party, func(p party) nemesis.Fault {
 			other := c
 			other.party = p
@@ -110,9 +109,6 @@ func (c connectionFault) install(ctx context.Context, s *nemesis.Scene) (nemesis
 		return nil, nemesis.Skipped(err)
 	}
 	outcome.Connections = &nemesis.Connections{Catches: traps.Catches}
-	if err == nil && c.then != nil {
-		return c.then(ctx, s, traps, outcome)
-	}
 	return traps, outcome.Unless(err)
 }
 

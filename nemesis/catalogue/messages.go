@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"coup/cluster"
 	"coup/nemesis"
@@ -132,13 +131,19 @@ wait 500ms # for systems that do not report whether a node has caught up` + rejo
 })
 
 // lateAfterReconfig must not hold its own admin commands, or one could undo the healing. It therefore leaves clients
-// alone, and resets the senders before the first command, which a follower might forward. A script cannot ensure that.
+// alone, and resets the senders before the first command, which a follower might forward.
 var lateAfterReconfig = connectionFault{
 	focus: func(s *nemesis.Scene) string { return nemesis.AFollower(s)[0] },
 	traps: func(s *nemesis.Scene, follower string) []cluster.Trap {
 		return primitive.Resetting(primitive.HoldTraps(s, primitive.EitherWay(s, s.Leader, []string{follower})))
 	},
-	then: removeWhileHeld,
+	sparesClients: true,
+	late: &player.Scripted{
+		Inject: expelWhileHeld + "; readmit",
+		Held:   soon,
+		Event:  "$victim was removed and added again",
+		Vary:   varyRemoval,
+	},
 }.on(nemesis.Fault{
 	Name: "late-after-reconfig", Strategy: "other",
 	Summary: "hold messages between the leader and a follower, and remove the follower; they then arrive",
@@ -150,34 +155,15 @@ var lateAfterReconfig = connectionFault{
 	Proof: holdProof + "; " + reconfig.MembersProof,
 })
 
-func removeWhileHeld(ctx context.Context, s *nemesis.Scene, traps *primitive.TrapSet,
-	o nemesis.Outcome) (nemesis.Installed, nemesis.Outcome) {
-	f := nemesis.Compose(s.Cluster, traps)
-	f.Rests = nemesis.Regularly(nemesis.DrawTime(s.Rand, 0, 400*time.Millisecond))
-	if s.Rand.IntN(3) > 0 {
-		f.Step = func(ctx context.Context) error {
-			f.Step = nil
-			_ = traps.Release(ctx) // healing tries again, and reports a failure
-			return nil
-		}
+const expelWhileHeld = "hold follower as victim; expel victim"
+
+func varyRemoval(ctx context.Context, s *nemesis.Scene, sc *player.Scripted) (err error) {
+	if s.Rand.IntN(3) == 0 {
+		sc.Inject = expelWhileHeld
+		sc.Event = "$victim was removed"
 	}
-	addBack := s.Rand.IntN(3) > 0
-	removed, change := reconfig.Reform(ctx, s,
-		func([]string, string, nemesis.Rand) reconfig.Change { return reconfig.Change{Remove: o.Targets} })
-	if removed != nil {
-		f.Parts = append(f.Parts, removed)
+	if err = reconfig.ClaimRemoval(s, sc.Cast["victim"], false); err == nil {
+		sc.Removal, err = reconfig.BeginRemoval(ctx, s)
 	}
-	switch change.Result {
-	case nemesis.ResultSkipped:
-		change.Untested = "held messages, but skipped its event: " + change.Reason
-		change.Result, change.Reason = nemesis.ResultInstalled, ""
-	case nemesis.ResultInstalled:
-		o.Connections.After = o.Targets[0] + " was removed"
-		if addBack && removed.Heal(ctx).Result == nemesis.ResultHealed { // or else healing tries again
-			o.Connections.After += " and added again"
-		}
-	}
-	err := traps.Look(ctx)
-	o.Connections.Catches = traps.Catches
-	return f, o.Merge(change).Unless(err)
+	return err
 }

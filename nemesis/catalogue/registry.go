@@ -10,7 +10,6 @@ import (
 	"coup/nemesis/crashfault"
 	"coup/nemesis/player"
 	"coup/nemesis/primitive"
-	"coup/nemesis/reconfig"
 )
 
 // faults lists the generic faults, in the order in which they are shown to users. To add a fault, implement it in the
@@ -35,8 +34,8 @@ var faults = slices.Concat(
 	primitive.ClockFaults,
 	[]nemesis.Fault{stretchLease(10), rewindLeader},
 	primitive.Corruptions,
-	[]nemesis.Fault{reconfig.OldCopy, primitive.Upgrade, reconfig.TornJoin, crashfault.Search, primitive.PowerOff},
-	reconfig.Changes,
+	[]nemesis.Fault{oldCopy, primitive.Upgrade, tornJoin, crashfault.Search, primitive.PowerOff},
+	memberChanges,
 	[]nemesis.Fault{player.ConcurrentReconfig},
 	player.Faults,
 	primitive.PodFaults,

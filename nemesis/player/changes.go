@@ -141,11 +141,7 @@ func (p *player) list(ctx context.Context, node string) bool {
 // noteListing proves the changes that a listing shows.
 func (p *player) noteListing(listed membership.Config) {
 	m := &p.members
-	if violation := m.driver.Violation(); violation != nil {
-		p.mu.Lock()
-		p.violation = violation
-		p.mu.Unlock()
-	}
+	p.noteViolation(m.driver)
 	m.listed = listed
 	for _, c := range m.changes {
 		if c.action.Install.Result == nemesis.ResultIndeterminate && c.ShownBy(listed) {

@@ -95,7 +95,10 @@ func (sp scriptPlayer) effect() nemesis.Effect {
 	may := func(forms ...script.Form) bool { return sp.script.Has(forms...) || sp.mayGenerate(forms) }
 	e := nemesis.Effect{Files: faultspec.FilesIntact, Process: faultspec.ProcessUntouched,
 		Network: faultspec.NetworkIntact}
-	if may(script.Crashes...) {
+	if sp.script.Has(script.RevertFiles) {
+		e.Files = faultspec.FilesModified
+		e.Process = faultspec.ProcessMayExit
+	} else if may(script.Crashes...) || sp.script.Has(script.Expel) {
 		e.Files = faultspec.FilesUnsynced
 		e.Process = faultspec.ProcessKilled
 	} else if may(script.Terminate) {

@@ -10,6 +10,7 @@ import (
 	"coup/internal/faultspec"
 	"coup/nemesis"
 	"coup/nemesis/primitive"
+	"coup/nemesis/script"
 )
 
 // This file has the steps on links and connections.
@@ -106,6 +107,9 @@ func (p *player) elect(ctx context.Context, s selected) error {
 const electionFailovers = 3
 
 func (p *player) sever(ctx context.Context, targets []string, links []cluster.Link) error {
+	if len(p.removal.expelled) > 0 {
+		links = nemesis.PresentLinks(p.scene.Cluster, links)
+	}
 	if len(links) == 0 {
 		return errors.New("no other node is left")
 	}
@@ -128,6 +132,9 @@ func (p *player) cutLinks(ctx context.Context, targets []string, links []cluster
 	}
 	p.disturb()
 	all := n.partition
+	if p.removal.driver != nil { // a node may have returned since the first cut
+		all.Nodes = nemesis.IDs(all.Cluster)
+	}
 	c := &playerCut{ScriptAction: p.begin("split", targets...), owners: targets, links: links,
 		proven: make(chan struct{})}
 	n.cuts = append(n.cuts, c)
@@ -259,6 +266,9 @@ func (p *player) healNetwork(ctx context.Context, healed *nemesis.Outcome) error
 	if p.network.partition == nil {
 		return nil
 	}
+	if all := p.network.partition; len(p.removal.expelled) > 0 {
+		all.Links = nemesis.PresentLinks(all.Cluster, all.Links)
+	}
 	return merged(healed, p.network.partition.Heal(ctx))
 }
 
@@ -272,8 +282,10 @@ func (p *player) hold(ctx context.Context, s selected) error {
 	if p.network.aim != nil {
 		return p.setTraps(ctx, node, p.network.aim)
 	}
-	links := slices.Concat(primitive.EitherWay(p.scene, node, nemesis.Without(p.nodes, node)),
-		primitive.RequestLinks(p.scene, p.nodes))
+	links := primitive.EitherWay(p.scene, node, nemesis.Without(p.nodes, node))
+	if !p.script.Has(script.Expel) { // a held request could undo the healing
+		links = append(links, primitive.RequestLinks(p.scene, p.nodes)...)
+	}
 	return p.setTraps(ctx, node, primitive.Resetting(primitive.HoldTraps(p.scene, links)))
 }
 

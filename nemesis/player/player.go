@@ -19,6 +19,7 @@ import (
 	"coup/internal/random"
 	"coup/nemesis"
 	"coup/nemesis/liveness"
+	"coup/nemesis/primitive"
 	"coup/nemesis/reconfig"
 	"coup/nemesis/script"
 	"coup/nemesis/strategy"
@@ -73,6 +74,7 @@ type player struct {
 	// These belong to the steps until healing begins.
 	network                 playerNetwork
 	members                 playerMembers
+	removal                 playerRemoval
 	processes               map[string]*playerProcess
 	breakages               []*breakage // those that have not been repaired
 	maintenance             playerMaintenance
@@ -112,6 +114,8 @@ func newPlayer(s script.Script, scene *nemesis.Scene, w nemesis.Watcher, o playO
 	p.healing, p.stop = context.WithCancel(context.Background())
 	p.rest = func(d time.Duration) { nemesis.Pause(p.healing, d) }
 	p.network.gate = make(gate, 1)
+	p.removal.expelled = map[string]*expelledNode{}
+	p.removal.copies = map[string]*primitive.DiskCopy{}
 	p.findNodes()
 	return p
 }
@@ -119,6 +123,7 @@ func newPlayer(s script.Script, scene *nemesis.Scene, w nemesis.Watcher, o playO
 // findNodes looks up the nodes of the cluster, which only a preparation or a fault that overlaps the script can change.
 func (p *player) findNodes() {
 	p.nodes = nemesis.IDs(p.scene.Cluster)
+	p.nodes = append(p.nodes, nemesis.Without(p.removal.nodes(), p.nodes...)...)
 	if !p.members.requested && p.members.idle == nil {
 		p.members.reset(p.nodes, membership.Config{Voters: slices.Sorted(slices.Values(p.nodes))})
 	}
@@ -187,6 +192,11 @@ func (p *player) play(ctx context.Context) {
 	}
 	if p.script.Has(script.Race) && !p.script.Has(script.Preparations...) { // its leader may have no quorum by then
 		p.openDriver(ctx, p.leader)
+	}
+	if p.script.Has(script.Expel) { // the first nodes that it expels may be dead by then
+		if driver, err := reconfig.BeginRemoval(ctx, p.scene); err == nil {
+			p.removal.driver = driver
+		}
 	}
 	p.began = p.now()
 	p.unfinished = ""
@@ -257,6 +267,11 @@ func (p *player) take(ctx context.Context, index int) (err error) {
 	if s.others, err = p.resolver.Resolve(s.Others, s.nodes); err != nil {
 		return err
 	}
+	if handler.disturbs {
+		if err := p.awaitNewNodes(ctx, s); err != nil {
+			return err
+		}
+	}
 	err = handler.take(p, ctx, s)
 	// A wait that has given up has still taken its time, and a preparation may have failed halfway. A crash point counts
 	// only once it is hit.
@@ -322,6 +337,7 @@ func (p *player) Heal(ctx context.Context) nemesis.Outcome {
 	o := p.healed
 	o.Combination = new(nemesis.Combination)
 	o = p.healMembers(ctx, o)
+	o = p.healRemoval(ctx, o)
 	o.Maintenance = p.endMaintenance(ctx, o.Result == nemesis.ResultHealed)
 	return p.withRecord(o)
 }

@@ -13,6 +13,7 @@ import (
 	"coup/cluster"
 	"coup/nemesis"
 	"coup/nemesis/primitive"
+	"coup/nemesis/reconfig"
 )
 
 // This file has the steps on processes.
@@ -54,7 +55,9 @@ func (p *player) isHalted(node string) bool {
 }
 
 // isAbsent reports whether a node takes no part in the cluster now.
-func (p *player) isAbsent(node string) bool { return p.isHalted(node) || p.isCutOff(node) }
+func (p *player) isAbsent(node string) bool {
+	return p.isHalted(node) || p.isCutOff(node) || p.removal.has(node)
+}
 
 // hasRunSince reports whether a status that a node gave at some time may still be true.
 func (p *player) hasRunSince(node string, asked time.Duration) bool {
@@ -87,6 +90,8 @@ func (p *player) checkStrikable(ctx context.Context, nodes []string) error {
 			return fmt.Errorf("%s is paused", node)
 		case slices.Contains(p.members.leaving, node):
 			return fmt.Errorf("%s may exit, because it was removed", node)
+		case p.removal.has(node) && reconfig.StopsWhenRemoved(p.scene.Cluster) && !p.removal.expelled[node].isNew:
+			return fmt.Errorf("%s may exit, because it was expelled", node)
 		case p.builtIn: // it strikes regardless, as a single fault does
 		case !p.isRunning(ctx, node):
 			return fmt.Errorf("%s has exited", node)
@@ -133,6 +138,28 @@ func (p *player) killAll(ctx context.Context, nodes []string) error {
 	return err
 }
 
+// crashTorn cuts the power of a node during one of its next fsyncs, and waits for that.
+func (p *player) crashTorn(ctx context.Context, s selected) error {
+	if err := p.checkStrikable(ctx, s.nodes); err != nil {
+		return err
+	}
+	return p.atOnce(s.nodes, func(node string, process *playerProcess) error {
+		a := p.begin("torn-write", node)
+		disk := &primitive.BrokenDisk{Broken: primitive.BrokenNode(p.scene, node)}
+		states, err := disk.Tear(ctx, p.scene.Rand, "")
+		if err != nil { // it is still armed
+			p.prove(a, nemesis.Outcome{}, err)
+			p.undoOrDefer(ctx, a, disk)
+			return err
+		}
+		process.crashed = true
+		process.missed = p.watcher.Watch().Writes
+		down := &primitive.DeadNodes{Executor: p.By, Before: map[string]cluster.ProcessState{node: disk.Was}}
+		down.Include(s.nodes)
+		return p.noteExit(a, down, states, nil)
+	})
+}
+
 func (p *player) terminate(ctx context.Context, s selected) error {
 	nodes := p.where(s.nodes, func(process *playerProcess) bool { return !process.crashed })
 	if err := p.checkStrikable(ctx, nodes); err != nil {
@@ -157,10 +184,15 @@ func (p *player) terminate(ctx context.Context, s selected) error {
 
 func (p *player) restart(ctx context.Context, s selected) error {
 	nodes := p.where(s.nodes, func(process *playerProcess) bool { return process.crashed })
+	if err := p.startExpelled(ctx, nodes); err != nil {
+		return err
+	}
 	defer p.noteReturn(nodes...)
 	return p.atOnce(nodes, func(node string, process *playerProcess) error {
+		started := p.restartNode(ctx, node)
+		hasExited := p.removal.has(node) && process.unstarted == nil // as a removed node may
 		// An armed node may be dead again at once, and then its watch restarts it.
-		process.crashed = !p.restartNode(ctx, node) && !process.armed.isWatching()
+		process.crashed = !started && !hasExited && !process.armed.isWatching()
 		if process.crashed {
 			return fmt.Errorf("%s did not start", node)
 		}
@@ -300,7 +332,7 @@ func (p *player) healProcesses(ctx context.Context, healed *nemesis.Outcome) (fa
 	for _, node := range slices.Sorted(maps.Keys(p.processes)) {
 		process := p.processes[node]
 		o := nemesis.Compose(p.scene.Cluster, process.pending...).Heal(ctx)
-		if o.Result == nemesis.ResultHealed && process.down != nil {
+		if o.Result == nemesis.ResultHealed && process.down != nil && !p.removal.has(node) {
 			o = process.down.Heal(ctx)
 		}
 		maps.Copy(healed.Processes, o.Processes)

@@ -132,7 +132,7 @@ func (p *player) testOfMajority() (liveness.Test, error) {
 	if p.script.Has(script.Exits...) {
 		test.Grace += cluster.TraitsOf(p.scene.Cluster).Restart(len(p.nodes))
 	}
-	if p.script.Has(script.StartSpare) { // it begins without any data
+	if p.script.Has(script.StartSpare, script.Expel) { // its node may begin without any data
 		test.Grace += cluster.TraitsOf(p.scene.Cluster).Start
 	}
 	return test, nil
@@ -149,6 +149,8 @@ func (p *player) checkTestable() error {
 		return errors.New("coup cannot watch the clients")
 	case len(p.breakages) > 0:
 		return errors.New("a clock or a disk is faulty, so the cluster need not make progress")
+	case len(p.removal.expelled) > 0:
+		return errors.New("a node is expelled")
 	case p.isHolding():
 		return errors.New("messages are held, so the cluster need not make progress")
 	case slices.ContainsFunc(p.maintenance.actions, func(m *maintenanceCalls) bool { return !m.stopped }):

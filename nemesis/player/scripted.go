@@ -15,6 +15,7 @@ import (
 	"coup/nemesis/liveness"
 	"coup/nemesis/maintenance"
 	"coup/nemesis/primitive"
+	"coup/nemesis/reconfig"
 	"coup/nemesis/script"
 )
 
@@ -28,21 +29,27 @@ type Scripted struct {
 	Healing string // those before whatever is left is undone
 	Repeats bool   // the steps of Held are played again and again
 	CatchUp bool   // the fault is healed only once its targets have caught up
+	// TestsQuorum means that the injection ends with a proof that the expelled nodes have lost their votes.
+	TestsQuorum bool
 
-	Targets string // the name of the fault's targets; by default, they are those of its first action
-	Event   string // a clause for Connections.After, in which $NAME stands for nodes
-	// Vary, if not nil, adapts a copy of the description to one injection. After an error, the fault is skipped.
-	Vary func(ctx context.Context, s *nemesis.Scene, sc *Scripted) error
+	Targets string    // the name of the fault's targets; by default, they are those of its first action
+	Event   string    // a clause for Connections.After, in which $NAME stands for nodes
+	Vary    Variation // may be nil
 
 	// Only vary sets these.
 	Cast  map[string][]string // the nodes for some names, whatever their steps select
 	Traps []cluster.Trap      // for the step hold
 	First []script.Step       // generated steps that precede those of inject
+	// Removal expels nodes for the steps.
+	Removal reconfig.Removal
 	// Caller makes the calls of the steps that perform maintenance. The fault must record them.
 	Caller *maintenance.Caller
 	// More, if not nil, generates further steps whenever those of held have run out. An error ends the steps.
 	More func(ctx context.Context) ([]script.Step, error)
 }
+
+// A Variation adapts a copy of a description to one injection. After an error, the fault is skipped.
+type Variation func(ctx context.Context, s *nemesis.Scene, sc *Scripted) error
 
 // On fills in f as that fault.
 func (sc Scripted) On(f nemesis.Fault) nemesis.Fault {
@@ -91,21 +98,34 @@ func (sc Scripted) install(ctx context.Context, s *nemesis.Scene, name string) (
 	f.player = newBuiltInPlayer(ctx, s, script.Script{Steps: parts[0]}.Has(script.RequireCatchUp))
 	f.player.network.aim = sc.Traps
 	f.player.maintenance.shared = sc.Caller
+	f.player.removal.driver = sc.Removal
 	defer context.AfterFunc(ctx, f.player.stop)()
 	complete, err := f.takeAll(ctx, append(sc.First, parts[0]...))
 	f.player.startClients()
 	done := func(a *nemesis.ScriptAction) bool {
 		return a.Install.Result != nemesis.ResultSkipped && a.Name != nemesis.StopClients || a.Install.Links != nil
 	}
-	if f.player.proofs.Wait(); !slices.ContainsFunc(f.player.actions, done) || errors.Is(err, primitive.ErrNoTraffic) {
-		if f.last = nil; f.Heal(ctx).Result == nemesis.ResultHealed {
-			return nil, nemesis.Skipped(cmp.Or(err, errors.New("it "+f.player.unfinished)))
+	refused := errors.Is(err, reconfig.ErrNotExpelled)
+	f.player.proofs.Wait()
+	pointless := errors.Is(err, primitive.ErrNoTraffic) || refused && sc.Traps == nil
+	if pointless || !slices.ContainsFunc(f.player.actions, done) {
+		f.last = nil
+		if healed := f.Heal(ctx); healed.Result == nemesis.ResultHealed {
+			skipped := nemesis.Skipped(cmp.Or(err, errors.New("it "+f.player.unfinished)))
+			skipped.Membership, skipped.DroppedChanges = healed.Membership, healed.DroppedChanges
+			return nil, skipped
 		}
+	}
+	if refused && sc.Traps != nil {
+		return f, f.withoutEvent(ctx, err)
 	}
 	if !complete && sc.Repeats && err == nil { // the fault consists of its repetitions, and will have none
 		err = errors.New("it " + f.player.unfinished)
 	}
 	outcome := f.injected(ctx, err)
+	if sc.TestsQuorum {
+		outcome = reconfig.TestQuorum(ctx, sc.Removal, outcome)
+	}
 	if !complete || outcome.Result != nemesis.ResultInstalled {
 		f.last = nil
 	} else {
@@ -114,6 +134,18 @@ func (sc Scripted) install(ctx context.Context, s *nemesis.Scene, name string) (
 	}
 	return f, outcome
 }
+
+// withoutEvent returns the outcome of an injection that holds messages, but whose event was refused.
+func (f *scriptedFault) withoutEvent(ctx context.Context, refusal error) nemesis.Outcome {
+	f.last = nil
+	o := f.injected(ctx, nil)
+	o.Members, o.Notes = nil, nil
+	o.Untested = "held messages, but skipped its event: " + refusal.Error()
+	return o
+}
+
+// Violation returns the violation that the fault has found in its own requests so far, or nil.
+func (f *scriptedFault) Violation() error { return f.player.Violation() }
 
 // newBuiltInPlayer returns a player whose steps are still to be added. tests means that they require progress.
 func newBuiltInPlayer(ctx context.Context, s *nemesis.Scene, tests bool) *player {
@@ -146,7 +178,7 @@ type scriptedFault struct {
 
 	queue, last []script.Step // what is left of held and healing
 	hit         []string      // the targets
-	changes     int           // of the partition, since the injection
+	changes     int           // of the partition or the members, since the injection
 	notes       []string      // for the outcome of each attempt to heal it
 }
 
@@ -163,7 +195,9 @@ func (f *scriptedFault) take(ctx context.Context, step script.Step) error {
 // isCourtesy reports whether a step only gives nodes some time, or makes the fault likelier to hit.
 func (f *scriptedFault) isCourtesy(step script.Step) bool {
 	switch step.Form {
-	case script.AwaitCatchUp, script.AwaitTimeout, script.AwaitResponse, script.WaitForQuiet:
+	case script.AwaitCatchUp:
+		return f.Removal == nil // the removal would hide a node that lags
+	case script.AwaitTimeout, script.AwaitResponse, script.WaitForQuiet:
 		return true
 	case script.Call, script.StopClients:
 		return f.Caller != nil && step.Name == ""
@@ -183,9 +217,11 @@ func (f *scriptedFault) takeAll(ctx context.Context, steps []script.Step) (compl
 		}
 		f.player.noteOmission(step, err)
 		switch {
-		case step.Name != "" && !handlers[step.Form].disturbs, step.Form == script.Start: // the run reports an exit
+		case step.Name != "" && !handlers[step.Form].disturbs,
+			step.Form == script.Start && f.Removal == nil, // the run reports an exit
+			step.Form == script.Readmit:                   // healing tries again
 			return false, nil
-		case handlers[step.Form].disturbs:
+		case handlers[step.Form].disturbs, step.Form == script.AwaitCatchUp:
 			return false, err
 		}
 	}
@@ -259,7 +295,7 @@ func (f *scriptedFault) takeNotes() []string {
 func (f *scriptedFault) proceed(ctx context.Context) error {
 	p := f.player
 	p.findNodes()
-	before := p.cutNow()
+	before, expelled := p.cutNow(), len(p.removal.expelled)
 	for {
 		if len(f.queue) == 0 && f.More != nil {
 			var err error
@@ -290,7 +326,7 @@ func (f *scriptedFault) proceed(ctx context.Context) error {
 		}
 	}
 	p.proofs.Wait()
-	if !slices.Equal(before, p.cutNow()) {
+	if !slices.Equal(before, p.cutNow()) || expelled != len(p.removal.expelled) {
 		f.changes++
 	}
 	return p.failure

@@ -45,6 +45,7 @@ var handlers = map[script.Form]handler{
 	script.CrashAt:     {(*player).arm, true, []nemesis.Ability{toRestart, toSeeCalls, nemesis.ToWait}},
 	script.CrashAgain:  {(*player).nothing, false, nil}, // the step before it has armed the node
 	script.CrashSynced: {(*player).crashSynced, true, []nemesis.Ability{toRestart, toSeeCalls, nemesis.ToWait}},
+	script.CrashTorn:   {(*player).crashTorn, true, []nemesis.Ability{toRestart, nemesis.ToLosePower}},
 	script.StallAt:     {(*player).arm, true, []nemesis.Ability{toSeeCalls, nemesis.ToWait}},
 
 	script.ShiftClock: {(*player).shiftClock, true, []nemesis.Ability{toSkewClocks}},
@@ -65,6 +66,12 @@ var handlers = map[script.Form]handler{
 	script.Replace:    {(*player).changeMember, true, []nemesis.Ability{toRejoin, toReplace}},
 	script.Race:       {(*player).race, true, []nemesis.Ability{toRejoin}},
 	script.Transfer:   {(*player).transfer, true, []nemesis.Ability{toTransferLeadership}},
+
+	script.Expel:       {(*player).expel, true, []nemesis.Ability{toExpel}},
+	script.Readmit:     {(*player).readmit, true, nil},
+	script.Wipe:        {(*player).wipe, true, nil},
+	script.CopyFiles:   {(*player).copyFiles, true, []nemesis.Ability{toCopyDisks}},
+	script.RevertFiles: {(*player).revertFiles, true, []nemesis.Ability{toCopyDisks}},
 
 	script.Hold:          {(*player).hold, true, []nemesis.Ability{primitive.ToIntercept}},
 	script.HoldTransfer:  {(*player).holdTransfer, true, []nemesis.Ability{primitive.ToIntercept}},

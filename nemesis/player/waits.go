@@ -74,9 +74,12 @@ func (p *player) awaitOtherLeader(ctx context.Context, s selected) error {
 	return p.awaitLeads(ctx, s)
 }
 
-func (p *player) awaitCatchUp(_ context.Context, s selected) error {
+func (p *player) awaitCatchUp(ctx context.Context, s selected) error {
 	if i := slices.IndexFunc(s.nodes, p.isAbsent); i >= 0 {
 		return errors.New(s.nodes[i] + " is down or cut off")
+	}
+	if p.builtIn && p.removal.driver != nil { // the fault fails otherwise, so it must not depend on the clients
+		return p.By.Each(s.nodes, func(node string) error { return p.scene.AwaitCaughtUp(ctx, node) })
 	}
 	if p.members.requested {
 		p.awaitMembers()

@@ -8,19 +8,15 @@ import (
 	"slices"
 
 	"coup/cluster"
-	"coup/history/membership"
 	"coup/nemesis"
-	"coup/nemesis/primitive"
 )
 
 // A heldChange is an active fault that makes the driver apply a [Change], one member at a time, and holds it until it
-// is healed. Unlike a script, it may overlap other faults, and may remove all voters but one.
+// is healed. Unlike a single request, it may overlap other faults, and may remove all voters but one.
 type heldChange struct {
 	Change
-	nemesis.PeriodicFault
 	r     *reconfiguration
 	added []string
-	kill  membership.Failure // with Wipe: the kill of the node, once it is proven
 }
 
 // memberList keeps two faults from changing the members at once, since the requests of each are checked by themselves.
@@ -31,14 +27,25 @@ func changeMembers(ctx context.Context, s *nemesis.Scene, draw DrawChange) (neme
 		return nil, nemesis.Skipped(errors.New("no majority is left to agree on a change"))
 	}
 	nemesis.Pause(ctx, StragglerWait(s))
-	h := newHeldChange(s, draw)
+	h := newHeldChange(s)
+	h.Change = draw(Removable(s), s.Leader, s.Rand)
+	if b, bounded := s.Cluster.(cluster.Bounded); bounded {
+		h.Add = min(h.Add, b.Most()-len(h.r.original))
+	}
+	claims := claimsOf(h.Remove, h.r.stopsWhenRemoved())
+	if h.Add > 0 {
+		claims = append(claims, nemesis.Resource{Kind: nemesis.Newcomers})
+	}
+	if err := nemesis.Claim(s.View, claims...); err != nil {
+		return nil, nemesis.Skipped(err)
+	}
 	if err := h.begin(ctx); err != nil {
 		return nil, nemesis.Skipped(err)
 	}
 	err := h.install(ctx)
 	outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: slices.Concat(h.added, h.Remove),
 		Members: &cluster.Members{Voters: h.r.config.Voters}}
-	if err != nil && h.r.pendingUntil.IsZero() && h.r.violation == nil { // no request can still take effect
+	if err != nil && h.isDecided() {
 		if undone := h.Heal(ctx); undone.Result == nemesis.ResultHealed {
 			return nil, h.withRequests(nemesis.Skipped(err))
 		}
@@ -46,39 +53,16 @@ func changeMembers(ctx context.Context, s *nemesis.Scene, draw DrawChange) (neme
 	return h, outcome.Unless(err)
 }
 
-func newHeldChange(s *nemesis.Scene, draw DrawChange) *heldChange {
-	r := newReconfiguration(s).assumeOriginal(besideFaults)
-	voters := r.original
-	if r.stopsWhenRemoved() {
-		voters = nemesis.Without(voters, s.Leader) // a removed leader would exit before the others learn of its removal
-	}
-	h := &heldChange{Change: draw(voters, s.Leader, s.Rand), r: r}
-	h.By, h.Rests = r.Executor, nemesis.DrawRhythm(s.Rand).Downs
-	if h.Again {
-		h.Step = h.alternate
-	}
-	if b, bounded := s.Cluster.(cluster.Bounded); bounded {
-		h.Add = min(h.Add, b.Most()-len(r.original))
-	}
-	return h
+func newHeldChange(s *nemesis.Scene) *heldChange {
+	return &heldChange{r: newReconfiguration(s).assumeOriginal(besideFaults)}
 }
 
-// begin claims the nodes that the change concerns, and returns an error unless all nodes are voters.
+// isDecided reports whether no request can still take effect, and all have had the right one.
+func (h *heldChange) isDecided() bool { return h.r.pendingUntil.IsZero() && h.r.violation == nil }
+
+// begin returns an error unless all nodes are voters.
 func (h *heldChange) begin(ctx context.Context) error {
 	r := h.r
-	claims := append(nemesis.ResourcesOf(nemesis.TheMembership, h.Remove), memberList)
-	if h.Wipe || r.stopsWhenRemoved() {
-		claims = append(claims, nemesis.ResourcesOf(nemesis.TheProcess, h.Remove)...)
-	}
-	if h.Add > 0 {
-		claims = append(claims, nemesis.Resource{Kind: nemesis.Newcomers})
-	}
-	if reformer(r.Cluster) != nil { // its own faults do not claim the list
-		claims = nemesis.ClaimEverything
-	}
-	if err := nemesis.Claim(r.scene.View, claims...); err != nil {
-		return err
-	}
 	r.leaderLists = !r.features.LinearizableList && r.onlyLeaderLists(ctx, r.scene)
 	return r.ProveWithin(ctx, nemesis.ProofTime+listTimeout, func(ctx context.Context) error {
 		listing, err := r.listAnyMajority(ctx)
@@ -92,70 +76,12 @@ func (h *heldChange) begin(ctx context.Context) error {
 // install adds the new nodes, and then removes the others.
 func (h *heldChange) install(ctx context.Context) (err error) {
 	r := h.r
-	if r.spared = h.Remove; !h.Stay {
-		r.movable = slices.Clone(h.Remove)
-	}
-	if h.Wipe {
-		if err := h.killRemoved(ctx); err != nil {
-			return err
-		}
-	}
+	r.spared = h.Remove
+	r.movable = slices.Clone(h.Remove)
 	if h.added, err = r.prepareSpares(ctx, h.Add); err != nil {
 		return err
 	}
-	if err := r.reach(ctx, nemesis.Without(slices.Concat(r.original, h.added), h.Remove...)); err != nil {
-		return err
-	}
-	if h.Wipe && !h.Stay {
-		return r.wipe(ctx, h.Remove[0])
-	}
-	return nil
-}
-
-func (h *heldChange) killRemoved(ctx context.Context) error {
-	r, node := h.r, h.Remove[0]
-	begun := r.now()
-	if _, _, err := primitive.KillNodes(ctx, r.Cluster, []string{node}); err != nil {
-		return err
-	}
-	h.kill = membership.Failure{Kind: "killed", Node: node, Start: begun, End: r.now(),
-		Follower: node != r.scene.Leader || !cluster.TraitsOf(r.Cluster).Leader}
-	return nil
-}
-
-// endKill calls start, and records when it has brought the killed node back, unless that was back before.
-func (h *heldChange) endKill(start func() error) error {
-	begun := h.r.now()
-	err := start()
-	if err == nil && h.kill.Healed == 0 {
-		h.kill.Healing, h.kill.Healed = begun, h.r.now()
-	}
-	return err
-}
-
-// alternate adds the removed nodes if they are absent, and removes them otherwise.
-func (h *heldChange) alternate(ctx context.Context) error {
-	voters := h.r.original
-	if h.r.config.Contains(h.Remove[0]) {
-		voters = nemesis.Without(voters, h.Remove...)
-	}
-	return h.r.reach(ctx, voters)
-}
-
-// startEmpty starts a node that was wiped, and returns without waiting for it.
-func (h *heldChange) startEmpty(ctx context.Context, id string) error {
-	r := h.r
-	if r.software.AddedFirst() {
-		added := func(c membership.Config) bool { return c.Contains(id) }
-		if err := r.request(ctx, change{membership.Add, id}, added); err != nil {
-			return err
-		}
-	}
-	start := r.start
-	if r.features.JoinsOnStart {
-		start = r.join
-	}
-	return h.endKill(func() error { return start(ctx, id) })
+	return r.reach(ctx, nemesis.Without(slices.Concat(r.original, h.added), h.Remove...))
 }
 
 // proveEffect verifies the change by its effect on the quorum. That takes an odd number of voters, so it may make
@@ -247,9 +173,8 @@ func (h *heldChange) Heal(ctx context.Context) nemesis.Outcome {
 	defer cancel()
 	r.movable = append(nemesis.Without(r.movable, h.Remove...), h.Remove...)
 	r.spared = nil
-	outcome := nemesis.Outcome{Result: nemesis.ResultHealed, Targets: slices.Concat(h.added, h.Remove),
-		Reason: nemesis.ErrorText(h.Failure), Changes: h.Turn}
-	err := h.endKill(func() error { return r.untilStalled(ctx, h.restoreStep) })
+	outcome := nemesis.Outcome{Result: nemesis.ResultHealed, Targets: slices.Concat(h.added, h.Remove)}
+	err := r.untilStalled(ctx, h.restoreStep)
 	if err == nil {
 		outcome.Members = &cluster.Members{Voters: r.config.Voters}
 		outcome.Processes, err = r.InState(ctx, h.Remove, "running")
@@ -275,9 +200,6 @@ func (h *heldChange) restoreStep(ctx context.Context) error {
 func (h *heldChange) withRequests(o nemesis.Outcome) nemesis.Outcome {
 	o.DroppedChanges = slices.Clone(h.r.dropped)
 	history := h.r.outcome(o.Result).Membership
-	if h.kill.Node != "" {
-		history.Failures = []membership.Failure{h.kill}
-	}
 	if history.Stats().Listings > 0 || o.Result == nemesis.ResultNotHealed { // otherwise nothing could be checked
 		o.Membership = history
 	}

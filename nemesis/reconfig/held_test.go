@@ -28,7 +28,7 @@ func (s *memberStore) hold(name string, seed uint64) (installed, last nemesis.Ou
 		return installed, installed
 	}
 	for range 3 {
-		if periodic := active.(nemesis.Periodic); periodic.Rest() >= 0 {
+		if periodic, repeats := active.(nemesis.Periodic); repeats && periodic.Rest() >= 0 {
 			periodic.Act(s.t.Context())
 		}
 	}
@@ -50,7 +50,8 @@ func (s *memberStore) requireRestored(name string, seed uint64) *membership.Hist
 }
 
 func TestEveryRequestOfAHeldChangeIsChecked(t *testing.T) {
-	for _, fault := range reconfig.Changes {
+	for _, name := range append(nemesis.Names(reconfig.Changes), "replace", "readd") {
+		fault, _ := catalogue.Find(name)
 		for style := range memberStyles {
 			for seed := range uint64(3) {
 				t.Run(fmt.Sprint(fault.Name, "/", style, "/", seed), func(t *testing.T) {
@@ -70,7 +71,6 @@ func TestEveryRequestOfAHeldChangeIsChecked(t *testing.T) {
 							return r.Op == membership.List || r.Op == membership.Join
 						}
 						require.Len(t, slices.DeleteFunc(slices.Clone(h.Requests), unsent), received)
-						require.Equal(t, fault.Name == "replace", len(h.Failures) == 1, "only replace kills a member")
 					})
 				})
 			}

@@ -15,9 +15,6 @@ type Change struct {
 	Add    int      // number of nodes to start and add
 	Learn  bool     // add them as learners first, if the system has learners
 	Remove []string // the nodes to remove
-	Wipe   bool     // kill the removed nodes first; they rejoin with empty disks
-	Stay   bool     // with Wipe: leave the dead nodes and their disks for the caller to dispose of
-	Again  bool     // add and remove those nodes repeatedly
 }
 
 // A DrawChange chooses a membership change. voters omits the leader if the leader cannot be removed.
@@ -39,27 +36,20 @@ func removeLeader(_ []string, leader string, _ nemesis.Rand) Change {
 	return Change{Remove: []string{leader}}
 }
 
-func emptyDisk(voters []string, _ string, rng nemesis.Rand) Change {
-	return Change{Remove: nemesis.Shuffled(voters, rng)[:1], Wipe: true}
-}
-
-func removeAndReadd(voters []string, leader string, rng nemesis.Rand) Change {
-	return Change{Remove: nemesis.Shuffled(nemesis.Without(voters, leader), rng)[:1], Again: true}
-}
-
 // Reforming is implemented by software that has its own way to change membership, such as several members in one step.
 type Reforming interface {
 	cluster.Software
 	Reform(ctx context.Context, s *nemesis.Scene, draw DrawChange) (nemesis.Installed, nemesis.Outcome)
+	BeginRemoval(ctx context.Context, s *nemesis.Scene) (Removal, error)
 }
 
 // MembersProof describes how membership changes are verified.
 const MembersProof = "a majority reports the change as committed; after healing, the original membership is restored " +
 	"and no other node is running"
 
-// changing fills in f so that it changes the membership through admin commands, and restores it on healing.
-// keepsData means that removed nodes must be able to rejoin with their existing data.
-func changing(draw DrawChange, keepsData bool, f nemesis.Fault) nemesis.Fault {
+// Changing fills in f, except for Do, as a fault that changes the membership and restores it on healing. keepsData
+// means that removed nodes must be able to rejoin with their existing data.
+func Changing(keepsData bool, f nemesis.Fault) nemesis.Fault {
 	f.Class, f.Groups, f.KeepsQuorum, f.RealNodes, f.Proof = nemesis.ClassMembership, []string{"membership"}, true, true, MembersProof
 	f.Systems, f.Patience = "any system with a membership API", Patience
 	if keepsData {
@@ -67,15 +57,16 @@ func changing(draw DrawChange, keepsData bool, f nemesis.Fault) nemesis.Fault {
 	}
 	f.Uses = slices.Concat([]nemesis.Ability{ToChangeMembers(keepsData)}, f.Uses, []nemesis.Ability{nemesis.ToGrow,
 		nemesis.ToKill})
+	return f
+}
+
+// changing fills in f so that it makes one change.
+func changing(draw DrawChange, keepsData bool, f nemesis.Fault) nemesis.Fault {
 	f.Do = func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		installed, outcome := Reform(ctx, s, draw)
-		if held, active := installed.(*heldChange); active && outcome.Result == nemesis.ResultInstalled {
-			test, err := held.proveEffect(ctx)
-			outcome = WithQuorum(outcome, test, err)
-		}
-		return installed, outcome
+		return installed, TestQuorum(ctx, installed, outcome)
 	}
-	return f
+	return Changing(keepsData, f)
 }
 
 // changeTime is how long a fault may take to change the members.
@@ -146,8 +137,4 @@ var Changes = []nemesis.Fault{
 		Summary: "replace a voter with a new node in one step; the change is reverted later"}),
 	changing(removeLeader, true, nemesis.Fault{Name: "remove-leader", Role: nemesis.Role{Is: nemesis.RoleLeader, Did: "removed"}, Minimum: 3,
 		Summary: "make the leader remove itself; it keeps running, and rejoins later"}),
-	changing(emptyDisk, false, nemesis.Fault{Name: "replace", Minimum: 3,
-		Summary: "kill a node, remove it and wipe its disk; it rejoins later under the same name"}),
-	changing(removeAndReadd, true, nemesis.Fault{Name: "readd", Role: nemesis.Role{Is: nemesis.RoleFollower, Did: "removed"}, Minimum: 3,
-		Summary: "repeatedly remove a follower and add it back with its data"}),
 }

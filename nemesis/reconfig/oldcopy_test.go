@@ -14,7 +14,7 @@ import (
 	"coup/internal/testing/fakecluster"
 	"coup/internal/testing/faulttest"
 	"coup/nemesis"
-	"coup/nemesis/reconfig"
+	"coup/nemesis/catalogue"
 )
 
 // A club is a three-node cluster whose membership changes. Each start of a node appends to its log.
@@ -103,6 +103,7 @@ func (s secretary) Remove(_ context.Context, _, member string) error {
 // Catches an old copy that is given to a current member, one that is not older or is never restored, and a node that
 // rejoins with it.
 func TestAnOldCopyIsForRemovedNodes(t *testing.T) {
+	oldCopy, _ := catalogue.Find("old-copy")
 	for _, c := range []struct {
 		name   string
 		change func(*club)
@@ -119,9 +120,9 @@ func TestAnOldCopyIsForRemovedNodes(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					s := newClub()
 					c.change(s)
-					ctx, cancel := context.WithTimeout(t.Context(), reconfig.OldCopy.Patience)
+					ctx, cancel := context.WithTimeout(t.Context(), oldCopy.Patience)
 					defer cancel()
-					in, out := reconfig.OldCopy.Install(ctx, s, s, faulttest.Rand(seed))
+					in, out := oldCopy.Install(ctx, s, s, faulttest.Rand(seed))
 					require.Equal(t, c.result, out.Result, out.Reason)
 					require.Contains(t, out.Reason, c.reason)
 					if c.result == nemesis.ResultInstalled {

@@ -127,6 +127,8 @@ func (p *parser) add(words []string) error {
 		return fmt.Errorf("a script waits for at most %v in all", maxLength)
 	case p.script.Has(Hold, LoseResponses) && p.script.Has(Changes...):
 		return errors.New("a script cannot both hold messages and change a member, since the request could outlast it")
+	case p.script.Has(Expel) && p.script.Has(slices.Concat(Changes, Preparations, []Form{Transfer, LoseResponses})...):
+		return errors.New(`a script with "expel" can neither send other membership requests nor lose responses`)
 	}
 	return nil
 }

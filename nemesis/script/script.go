@@ -79,6 +79,7 @@ const (
 	CrashAt     Form = "crash NODE at POINT"
 	CrashAgain  Form = "then crash at POINT"
 	CrashSynced Form = "crash NODES after fsync"
+	CrashTorn   Form = "crash NODE during fsync"
 	StallAt     Form = "stall NODE at POINT for TIME"
 
 	ShiftClock Form = "shift clock of NODE by OFFSET"
@@ -99,6 +100,12 @@ const (
 	Replace    Form = "replace NODE with OTHER"
 	Race       Form = "race changes of NODES"
 	Transfer   Form = "transfer to NODE"
+
+	Expel       Form = "expel NODES"
+	Readmit     Form = "readmit"
+	Wipe        Form = "wipe NODE"
+	CopyFiles   Form = "copy files of NODE"
+	RevertFiles Form = "revert files of NODE"
 
 	Hold          Form = "hold NODE"
 	HoldTransfer  Form = "hold transfer to NODE"
@@ -135,16 +142,16 @@ const (
 // Forms lists all forms. A line has the first one that matches it.
 var Forms = []Form{Choose, Isolate, Partition, Cut, Drop, DropTo, Separate, Elect, HealAll, Heal, StopClients,
 	StartClients, SetLoad, Flood, Fill, WriteLarge, Crash, Terminate, Start, Pause, Resume, CrashAt, CrashAgain,
-	CrashSynced, StallAt, ShiftClock, ScaleClock, SlowSyncs, Repair, StartSpare, AddSpareVoter, AddSpareLearner, Move,
-	Remove, Add, AddLearner, Promote, Demote, Replace, Race, Transfer, Hold, HoldTransfer, LoseResponses, Release,
-	Maintain, MaintainEvery, Queue, StopMaintenance, Call, BeginCall, WaitInCall, WaitForWork, WaitForQuiet, Wait,
-	WaitBetween, At, AwaitLeader, AwaitLeads, AwaitCatchUp, AwaitTimeout, AwaitResponse, AwaitSnapshots, AwaitWrites,
-	AwaitHit, RequireWrite, RequireCatchUp, RequireRemoval}
+	CrashSynced, CrashTorn, StallAt, ShiftClock, ScaleClock, SlowSyncs, Repair, StartSpare, AddSpareVoter,
+	AddSpareLearner, Move, Remove, Add, AddLearner, Promote, Demote, Replace, Race, Transfer, Expel, Readmit, Wipe,
+	CopyFiles, RevertFiles, Hold, HoldTransfer, LoseResponses, Release, Maintain, MaintainEvery, Queue, StopMaintenance,
+	Call, BeginCall, WaitInCall, WaitForWork, WaitForQuiet, Wait, WaitBetween, At, AwaitLeader, AwaitLeads, AwaitCatchUp,
+	AwaitTimeout, AwaitResponse, AwaitSnapshots, AwaitWrites, AwaitHit, RequireWrite, RequireCatchUp, RequireRemoval}
 
 // The forms that cut links, those that kill nodes, and those that Start, Repair and StopMaintenance undo.
 var (
 	Partitions  = []Form{Isolate, Partition, Cut, Drop, DropTo, Separate, Elect}
-	Crashes     = []Form{Crash, CrashAt, CrashSynced}
+	Crashes     = []Form{Crash, CrashAt, CrashSynced, CrashTorn}
 	Exits       = append([]Form{Terminate, Move}, Crashes...)
 	Breakages   = []Form{ShiftClock, ScaleClock, SlowSyncs}
 	Repetitions = []Form{Maintain, MaintainEvery, Queue}

@@ -67,7 +67,7 @@ func TestAMistakeNamesItsLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                       "the script has no steps",
 		"heal\nkill leader":                      `line 2: there is no step "kill": use choose, isolate`,
-		"crash n1, n2":                           `line 1: cannot read "crash n1, n2": write "crash NODES" or "crash NODE at POINT" or "crash NODES after fsync"; join nodes with +`,
+		"crash n1, n2":                           `line 1: cannot read "crash n1, n2": write "crash NODES" or "crash NODE at POINT" or "crash NODES after fsync" or "crash NODE during fsync"; join nodes with +`,
 		"wait 2s to 1s":                          "1s must be longer than 2s",
 		"wait 1s except n1":                      `takes no "except"`,
 		"\n\nstart victim":                       `line 3: "victim" selects no nodes`,
@@ -92,6 +92,7 @@ func TestAMistakeNamesItsLine(t *testing.T) {
 		"crash n1 within 1s":                     `only "wait until" takes "within"`,
 		"hold leader\nremove follower":           "line 2: a script cannot both hold messages and change a member",
 		"crash n1\nadd spare voter":              `line 2: "add spare voter" needs a cluster without faults: put it before "crash n1"`,
+		"expel n1\nadd n1":                       `line 2: a script with "expel" can neither send other membership requests`,
 		"replace n1 with all":                    "replace needs one node",
 		strings.Repeat("start spare node\n", 5):  "line 5: a script has at most 4 spare nodes",
 		"wait 6m\nwait until 1 writes within 5m": "line 2: a script waits for at most 10m0s",

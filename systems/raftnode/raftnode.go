@@ -67,6 +67,11 @@ func (System) Reform(ctx context.Context, s *nemesis.Scene, draw reconfig.DrawCh
 	return faults.Reform(ctx, s, draw)
 }
 
+// BeginRemoval implements reconfig.Reforming.
+func (System) BeginRemoval(ctx context.Context, s *nemesis.Scene) (reconfig.Removal, error) {
+	return faults.BeginRemoval(ctx, s)
+}
+
 // Members implements cluster.Reporting.
 func (System) Members(ctx context.Context, nodes []cluster.Node, leader string) (*cluster.Members, uint64, error) {
 	return faults.Members(ctx, nodes, leader)

@@ -191,6 +191,7 @@ var undoing = []struct {
 	{script.Exits, []script.Form{script.Start}, script.Step{Form: script.Start, Nodes: allNodes}},
 	{script.Breakages, []script.Form{script.Repair}, script.Step{Form: script.Repair, Nodes: allNodes}},
 	{[]script.Form{script.Hold, script.LoseResponses}, []script.Form{script.Release}, script.Step{Form: script.Release}},
+	{[]script.Form{script.Expel}, []script.Form{script.Readmit}, script.Step{Form: script.Readmit}},
 	{script.Repetitions, []script.Form{script.StopMaintenance}, script.Step{Form: script.StopMaintenance}},
 	{[]script.Form{script.Remove}, []script.Form{script.Add}, script.Step{Form: script.Add}},
 	{[]script.Form{script.StopClients}, []script.Form{script.StartClients}, script.Step{Form: script.StartClients}},

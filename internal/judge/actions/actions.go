@@ -76,7 +76,7 @@ func Of(e record.Evidence) (all []Action) {
 			part.Within = f.Name
 			all = append(all, part)
 		}
-		if mixesVersions(f) || f.Parts == nil && (len(parts) == 0 || (f.Membership == nil || holdsChange(f)) && !f.Routine) {
+		if outlastsParts(f) || f.Parts == nil && (len(parts) == 0 || (f.Membership == nil || holdsChange(f)) && !f.Routine) {
 			all = append(all, whole(f))
 		}
 	}
@@ -84,10 +84,12 @@ func Of(e record.Evidence) (all []Action) {
 	return all
 }
 
-// mixesVersions reports whether a fault lets nodes run another program, which lasts between its actions.
-func mixesVersions(f record.Fault) bool {
-	fault, _ := catalogue.Find(f.Name)
-	return slices.Contains(fault.Evidence, nemesis.OfBinaries)
+// outlastsParts reports whether a fault that records parts is more than those, such as another program or other
+// members. A script is not.
+func outlastsParts(f record.Fault) bool {
+	fault, known := catalogue.Find(f.Name)
+	return known && f.Parts != nil && len(fault.Steps) == 0 && fault.Maintenance == "" ||
+		slices.Contains(fault.Evidence, nemesis.OfBinaries)
 }
 
 // holdsChange reports whether a fault with membership requests is more than those: a state that lasts between them.

@@ -9,6 +9,7 @@ import (
 	"coup/history/membership"
 	"coup/internal/format"
 	"coup/internal/judge/actions"
+	"coup/nemesis"
 )
 
 // restartedBetween reports whether coup started a node that it had killed between two times.
@@ -109,12 +110,12 @@ func (r Record) lastWipe(node string, before time.Duration) (removed, wiped time
 			break
 		}
 		fault = a.FaultID
-		if a.Name == string(membership.Remove) || a.Name == replaceFault {
+		if slices.Contains([]string{string(membership.Remove), nemesis.RemoveMember, replaceFault}, a.Name) {
 			return a.Begun, wiped, count > 0
 		}
 	}
 	return 0, 0, false
 }
 
-// replaceFault removes a voter and empties its disk, without a record of its requests.
+// replaceFault removes a voter and empties its disk. Older records have neither its requests nor its actions.
 const replaceFault = "replace"

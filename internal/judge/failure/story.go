@@ -101,7 +101,8 @@ func (f *fault) parts(all []actions.Action) []actions.Action {
 	if f.source.Operation != "" || f.source.Within != "" && len(f.source.Steps()) == 0 {
 		return nil
 	}
-	if f.source.Heal.Parts != nil && f.source.Install.Membership == nil && f.cause != Partition {
+	requests := f.source.Install.Membership != nil || f.source.Heal.Membership != nil
+	if f.source.Heal.Parts != nil && !requests && f.cause != Partition {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(a actions.Action) bool {

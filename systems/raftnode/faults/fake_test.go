@@ -70,6 +70,10 @@ func (software) Traits() cluster.Traits {
 	return cluster.Traits{Leader: true, Failpoints: true, AdminAPI: true}
 }
 
+func (software) BeginRemoval(ctx context.Context, s *nemesis.Scene) (reconfig.Removal, error) {
+	return BeginRemoval(ctx, s)
+}
+
 func (software) Reform(ctx context.Context, s *nemesis.Scene, draw reconfig.DrawChange) (nemesis.Installed,
 	nemesis.Outcome) {
 	return Reform(ctx, s, draw)

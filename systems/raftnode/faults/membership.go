@@ -8,7 +8,6 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
-	"coup/nemesis/primitive"
 	"coup/nemesis/reconfig"
 	"coup/raftnode/raft"
 	"coup/raftnode/raft/confchange"
@@ -16,7 +15,7 @@ import (
 
 // A memberChange is a membership change made in a single step.
 type memberChange struct {
-	reconfig.Change          // removed nodes keep running with their data, unless Wipe is set
+	reconfig.Change          // removed nodes keep running with their data
 	demote          []string // voters to demote to learners
 	kills           bool     // this fault may have killed the nodes in Remove
 	stops           bool     // removed nodes are stopped with SIGTERM and keep their disks
@@ -40,16 +39,13 @@ func reform(ctx context.Context, s *nemesis.Scene,
 	if err != nil {
 		return nil, nemesis.Skipped(err)
 	}
-	if a.memberChange = draw(a.before, leader); a.Again {
-		a.Step = a.alternate
-	}
+	a.memberChange = draw(a.before, leader)
 	if b, bounded := s.Cluster.(cluster.Bounded); bounded {
 		a.Add = min(a.Add, b.Most()-len(a.before))
 	}
 	if err := nemesis.Claim(s.View, a.needs()...); err != nil {
 		return nil, nemesis.Skipped(err)
 	}
-	a.Rests = nemesis.DrawRhythm(s.Rand).Downs
 	outcome := nemesis.Outcome{Result: nemesis.ResultInstalled}
 	outcome.Members, err = a.install(ctx)
 	outcome.Targets = slices.Concat(a.added, a.Remove, a.demote)
@@ -89,9 +85,6 @@ func unlessRefused(ctx context.Context, in nemesis.Installed, outcome nemesis.Ou
 func (a memberChange) needs() []nemesis.Resource {
 	things := append(nemesis.ResourcesOf(nemesis.TheMembership, a.Remove),
 		nemesis.ResourcesOf(nemesis.TheMembership, a.demote)...)
-	if a.Wipe {
-		things = append(things, nemesis.ResourcesOf(nemesis.TheProcess, a.Remove)...)
-	}
 	if a.Add > 0 {
 		things = append(things, nemesis.Resource{Kind: nemesis.Newcomers})
 	}
@@ -107,7 +100,6 @@ type memberFault struct {
 	added  []string
 
 	nemesis.PeriodicFault
-	absent bool // with Again: the nodes are currently removed
 }
 
 // newMemberFault returns an altered whose original members are all current nodes.
@@ -132,11 +124,6 @@ func newVotersFault(ctx context.Context, c cluster.Cluster, leader string) (a *m
 
 // install makes the chosen change and verifies it.
 func (a *memberFault) install(ctx context.Context) (*cluster.Members, error) {
-	if a.Wipe {
-		if _, _, err := primitive.KillNodes(ctx, a.Cluster, a.Remove); err != nil {
-			return nil, err
-		}
-	}
 	if err := a.startNewNodes(ctx); err != nil {
 		return nil, err
 	}
@@ -155,14 +142,6 @@ func (a *memberFault) install(ctx context.Context) (*cluster.Members, error) {
 	if err != nil {
 		return nil, err
 	}
-	if a.Wipe {
-		for _, id := range a.Remove {
-			if err := a.nodes.Remove(ctx, id, true); err != nil {
-				return nil, err
-			}
-		}
-	}
-	a.absent = true
 	return recordOf(agreed), nil
 }
 
@@ -245,17 +224,6 @@ func (a *memberFault) restoringChanges(c raft.Configuration) (changes []confchan
 	return changes
 }
 
-// alternate alternates between adding and removing the nodes in a.Remove.
-func (a *memberFault) alternate(ctx context.Context) error {
-	changes := changesOf(confchange.Remove, a.Remove)
-	if a.absent {
-		changes = a.additions(a.Remove)
-	}
-	a.absent = !a.absent
-	_, err := a.change(ctx, changes)
-	return err
-}
-
 // Heal implements Installed. It verifies that a majority agrees on the original members, that the affected ones are
 // running, and that no additional node is running.
 func (a *memberFault) Heal(ctx context.Context) nemesis.Outcome {
@@ -288,7 +256,7 @@ func (a *memberFault) attempt(ctx context.Context) (raft.Configuration, error) {
 			return raft.Configuration{}, err
 		}
 	}
-	if a.Wipe || a.kills {
+	if a.kills {
 		if err := a.Each(a.Remove, func(id string) error { return a.Revive(ctx, id) }); err != nil {
 			return raft.Configuration{}, err
 		}

@@ -368,11 +368,11 @@ func TestMembersChangeAndComeBack(t *testing.T) {
 						require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 						require.Equal(t, recordOf(e.config), out.Members)
 						require.NotEqual(t, before, e.voters())
-						a := in.(*memberFault)
+						a := in.(nemesis.Periodic)
 						switch fault.Name {
 						case "grow":
 							require.Subset(t, e.voters(), before)
-							require.Len(t, e.voters(), nodes+a.Add)
+							require.Len(t, e.voters(), nodes+len(out.Targets))
 						case "shrink", "remove-leader", "readd":
 							require.Len(t, e.voters(), nodes-len(out.Targets))
 							if fault.Name == "shrink" {

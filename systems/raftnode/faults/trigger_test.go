@@ -431,6 +431,8 @@ func TestAdminCommandsConflict(t *testing.T) {
 				require.Empty(t, healed.Reason)
 				h.requireAsBefore(t, 5)
 				j := healed.Joint
+				require.GreaterOrEqual(t, len(healed.Parts), j.Killed+j.Cut+j.Paused+j.Deposed)
+				requireProven(t, fault.Name, out, healed)
 				require.Equal(t, j.Orders, j.Done+j.Refused+j.Uncertain)
 				require.Greater(t, j.Done, 5)
 				require.Positive(t, j.Refused)

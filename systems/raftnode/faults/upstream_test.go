@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"coup/internal/judge/proof"
 	"coup/nemesis"
 
 	"github.com/stretchr/testify/require"
@@ -48,6 +49,8 @@ func TestReadOnlyPeerSwitchesUpstream(t *testing.T) {
 					require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 					require.Empty(t, healed.Reason)
 					require.Len(t, healed.Orders, 3)
+					require.Len(t, healed.Parts, 4, "each kill and partition has its own record")
+					requireProven(t, "switch-upstream", out, healed)
 					e.requireAsBefore(t, 3)
 					require.Empty(t, e.config.ReadOnly)
 					require.Equal(t, nemesis.ResultHealed, in.Heal(t.Context()).Result, "healing twice")
@@ -133,4 +136,15 @@ func drawing(t *testing.T, cut bool) uint64 {
 	}
 	t.Fatal("no seed does")
 	return 0
+}
+
+// requireProven requires that the evidence of a fault supports it, and that each of its parts was proven and healed.
+func requireProven(t *testing.T, name string, installed, healed nemesis.Outcome) {
+	t.Helper()
+	for _, a := range healed.Parts {
+		require.Equal(t, nemesis.ResultInstalled, a.Install.Result, a.Install.Reason)
+		require.Equal(t, nemesis.ResultHealed, a.Heal.Result, a.Heal.Reason)
+	}
+	require.Empty(t, proof.Examine([]nemesis.Event{{ID: 1, Fault: name, Phase: nemesis.Install, Outcome: installed},
+		{ID: 1, Fault: name, Phase: nemesis.Heal, Outcome: healed}}, proof.Run{}))
 }

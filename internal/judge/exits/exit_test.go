@@ -445,11 +445,16 @@ func TestAFirstStartThatFormsNoCluster(t *testing.T) {
 		}
 		return s.add(record.Incident{Kind: record.IncidentNotFormed, At: seconds(9), Hits: make([]record.CrashHit, hits)})
 	}
+	stalled := func(s *story) *story {
+		s.Incidents[len(s.Incidents)-1].Stalled = seconds(5)
+		return s
+	}
 	stories{
-		"unavailable":         {"it hangs": round(1), "it exits": round(1, "gap", "gap", "gap", "gap")},
+		"unavailable": {"it hangs": round(1), "it exits": round(1, "gap", "gap", "gap", "gap"),
+			"it exits on a slow machine": stalled(round(1, "gap", "gap", "gap", "gap"))},
 		"cannot-restart":      {"it panics": round(1, goPanic, goPanic, goPanic, goPanic)},
 		"cannot-restart exit": {"two bugs": round(1, nilPanic, goPanic, goPanic, goPanic)},
-		"inconclusive":        {"no fault": round(0)},
+		"inconclusive":        {"no fault": round(0), "it hangs on a slow machine": stalled(round(1))},
 	}.check(t)
 }
 

@@ -48,7 +48,7 @@ func (j judge) notFormed(i record.Incident, exits []*exit) record.Reason {
 		reason = anomaly.Reason(record.Inconclusive,
 			"The cluster did not form in one of its first starts, without a fault: %s.", outcome)
 		reason.Doubt = doubt.FirstStart
-	case stall != "":
+	case stall != "" && (culprit == nil || counts[culprit.Node] <= MaxStarts): // no stall explains so many exits
 		reason = anomaly.Reason(record.Inconclusive,
 			"The cluster did not form after a crash in its first start: %s. But %s", outcome, stall)
 		reason.Doubt = doubt.Stalled

@@ -62,9 +62,12 @@ func TestACheckRepeatsTheVerdictOfEveryCommandInTheSimulator(t *testing.T) {
 	}
 }
 
-// failingSystem is a correct store that logs a failed assertion. Its arguments are the program and further tables.
+// failingSystem is a correct store that logs a failed assertion soon after its first write. Its arguments are the
+// program and further tables.
 const failingSystem = `
-start = ["sh", "-c", "(sleep 3; echo assertion failed) & exec %[1]s lives {data} :{port}"]
+start = ["sh", "-c", """
+(until [ -s {data}/log ]; do sleep 0.1; done; sleep 2; echo assertion failed) &
+exec %[1]s lives {data} :{port}"""]
 client = ["%[1]s", "client"]
 nodes = 1
 broken = ["assertion failed"]

@@ -3,6 +3,7 @@ package command
 import (
 	"bufio"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,7 +11,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/record"
@@ -121,7 +124,20 @@ volumes: {data: {name: NAME-data}}`, "NAME", p.name))
 	compose := func(words ...string) { p.do(append(append(p.compose, "-p", p.name), words...)...) }
 	t.Cleanup(func() { compose("down", "--volumes", "--timeout", "0") })
 	compose("build", "store")
+	p.do("touch", "--date", "2000-01-01", "bound/store.log", "one.log")
 	compose("up", "--detach")
+	// Each store touches its log while it starts.
+	address := strings.TrimSpace(p.do("docker", "port", p.name+"-store", "8080"))
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		response, err := http.Get("http://" + address)
+		require.NoError(t, err)
+		require.NoError(t, response.Body.Close())
+		for _, name := range []string{"bound/store.log", "one.log"} {
+			info, err := os.Stat(filepath.Join(p.dir, name))
+			require.NoError(t, err)
+			require.Greater(t, info.ModTime().Year(), 2000, name)
+		}
+	}, time.Minute, 50*time.Millisecond)
 	world := func() string {
 		return p.do("docker", "inspect", "--format", "{{.Id}} {{.State.Status}} {{.State.StartedAt}}", p.name+"-store") +
 			p.do("docker", "network", "inspect", p.name+"-raft") + p.do("docker", "volume", "inspect", p.name+"-data") +

@@ -136,6 +136,8 @@ func follow(t *testing.T, word, environment string, instead ...string) {
 				require.NotEmpty(t, code, line)
 				if code == "0" {
 					command += " --warm-up 2s --interval 5s --duration 12s" // long enough for this test
+				} else {
+					command += " --stop-at-violation"
 				}
 				command = "code=0; " + command + " --env " + environment + " || code=$?; [ $code = " + code + " ]"
 			}

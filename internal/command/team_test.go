@@ -34,7 +34,7 @@ func TestAdditionalClustersInNamespaces(t *testing.T) {
 	out, err := exec.Command("go", "build", "-o", program, "./testdata/mortal").CombinedOutput()
 	require.NoError(t, err, string(out))
 	// run tests a node that first executes a script, in which $out is a directory of the machine.
-	run := func(t *testing.T, script string) (result runResult, latest, output string) {
+	run := func(t *testing.T, script string, flags ...string) (result runResult, latest, output string) {
 		work, outside := t.TempDir(), t.TempDir()
 		put(t, filepath.Join(work, "coup.toml"), fmt.Sprintf(`
 start = ["sh", "-ec", '''out=%[2]s; %[3]s; exec %[1]s lives {data} :{port}''']
@@ -43,6 +43,7 @@ client = ["%[1]s", "client"]`, program, outside, script))
 		command := exec.Command("coup-with-idle-cpus", "run", "--json", "--env", "netns", "--nodes", "1", "--rate", "50",
 			"--concurrency", "3", "--duration", "18s", "--faults", "default,-disk,-clock", "--lose-unsynced=false",
 			"--stop-at-violation", "--seed", "1")
+		command.Args = append(command.Args, flags...)
 		var messages strings.Builder
 		command.Dir, command.Stderr = work, &messages
 		out, _ := command.Output()
@@ -106,7 +107,8 @@ client = ["%[1]s", "client"]`, program, outside, script))
 		require.Regexp(t, `cluster 2 is ruled out: the system writes to /\S+, outside`, output)
 	})
 	t.Run("a violation in an additional cluster fails the run", func(t *testing.T) {
-		result, latest, _ := run(t, `[ -w $out ] || rm -f {data}/log`) // only the first cluster may write there
+		// Only the first cluster may write there. The violation ends the run.
+		result, latest, _ := run(t, `[ -w $out ] || rm -f {data}/log`, "--duration", "55s")
 		require.Equal(t, record.Violation, result.Report.Verdict)
 		require.NotEqual(t, result.Clusters[0].Run, result.Run)
 		require.FileExists(t, filepath.Join(latest, "history.jsonl"))

@@ -50,9 +50,7 @@ func TestLogsDivergeInNamespaces(t *testing.T) {
 		require.GreaterOrEqual(t, p.led, 5)
 		require.Positive(t, p.inherited)
 		require.Positive(t, p.truncated)
-		_, leader := reported(t, c)
-		_, err = nodes.Write(t.Context(), leader, "k", "healed")
-		require.NoError(t, err)
+		requireWrite(t, c, "k", "healed")
 		require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 	})
 }

@@ -83,7 +83,9 @@ func tryOrders(t *testing.T, c cluster.Cluster) {
 				require.Greater(t, reigns[len(reigns)-1].Term, before[asked].Term)
 				require.NotEqual(t, asked, out.Targets[1])
 			case "step-down":
-				require.Contains(t, after[asked].Reigns, api.Leadership{Term: before[asked].Term, Over: true})
+				ended := out.Orders[0].Before // an election may have come first
+				require.GreaterOrEqual(t, ended, before[asked].Term)
+				require.Contains(t, after[asked].Reigns, api.Leadership{Term: ended, Over: true})
 			}
 			require.Positive(t, installed.(nemesis.Periodic).Rest())
 			for range 3 {
@@ -93,9 +95,7 @@ func tryOrders(t *testing.T, c cluster.Cluster) {
 			require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 			require.Positive(t, healed.Changes, healed.Reason)
 			stop()
-			_, leader = reported(t, c)
-			_, err := nodes.Write(t.Context(), leader, "k", fault.Name)
-			require.NoError(t, err)
+			requireWrite(t, c, "k", fault.Name)
 			require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 		})
 	}
@@ -111,9 +111,12 @@ func tryAim(t *testing.T, c cluster.Cluster, list string) {
 	require.Contains(t, out.Aim, "n1 n2 n3")
 	nodes, names := reach(t, c)
 	for _, id := range names {
-		_, err := nodes.Status(t.Context(), id)
-		hit := slices.Contains(out.Targets, id) && len(out.Links) == 0
-		require.Equal(t, hit, err != nil, "%s: %v", id, err)
+		if hit := slices.Contains(out.Targets, id) && len(out.Links) == 0; hit {
+			_, err := nodes.Status(t.Context(), id)
+			require.Error(t, err, id)
+		} else {
+			statusOf(t, nodes, id)
+		}
 	}
 	writes := func() bool {
 		for _, id := range names {

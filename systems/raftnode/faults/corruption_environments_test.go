@@ -58,10 +58,9 @@ func tryRest(t *testing.T, c cluster.Cluster, seed uint64, log func(node string)
 		fault := faults[0]
 		t.Run(fmt.Sprint(fault.Name, "/", seed), func(t *testing.T) {
 			require.NoError(t, fault.Check(c))
-			before, leader := reported(t, c)
+			before, _ := reported(t, c)
 			nodes, names := reach(t, c)
-			_, err := nodes.Write(t.Context(), leader, "k", name)
-			require.NoError(t, err)
+			requireWrite(t, c, "k", name)
 			defer load(t, nodes, names)()
 			wiped := func(node string) int {
 				at := slices.IndexFunc(c.Nodes(), func(n cluster.Node) bool { return n.ID == node })
@@ -79,29 +78,25 @@ func tryRest(t *testing.T, c cluster.Cluster, seed uint64, log func(node string)
 			require.Empty(t, out.Breach)
 			target := out.Targets[0]
 			others := slices.DeleteFunc(slices.Clone(names), func(id string) bool { return id == target })
-			status, err := nodes.Status(t.Context(), target)
 			switch fault.Name {
 			case "old-copy":
-				require.NoError(t, err)
-				require.EqualValues(t, "removed", status.Phase)
+				require.EqualValues(t, "removed", statusOf(t, nodes, target).Phase)
 				require.Equal(t, was[target]+1, wiped(target))
 				voters, _ := reported(t, c)
 				require.ElementsMatch(t, others, voters)
 			case primitive.RollingUpgrade:
-				require.NoError(t, err)
-				require.Equal(t, "second", status.Version)
+				require.Equal(t, "second", statusOf(t, nodes, target).Version)
 				require.Equal(t, "second", out.Binaries[target].Version)
 				for restless := installed.(nemesis.Periodic); restless.Rest() >= 0; {
 					restless.Act(t.Context())
 				}
 				for _, id := range names {
-					status, err := nodes.Status(t.Context(), id)
-					require.NoError(t, err)
-					require.Equal(t, "second", status.Version)
+					require.Equal(t, "second", statusOf(t, nodes, id).Version)
 				}
 			default:
 				t.Logf("%s of %s, %s: %s. %s", out.Damage.File, target, out.Damage.What, out.Damage.Holds, out.Damage.Came)
 				if strings.Contains(out.Damage.Came, "corruption in") {
+					_, err := nodes.Status(t.Context(), target)
 					require.Error(t, err, "it has ended")
 					require.Contains(t, log(target), "corruption in")
 				}
@@ -129,9 +124,7 @@ func tryRest(t *testing.T, c cluster.Cluster, seed uint64, log func(node string)
 				got, err := nodes.Stale(t.Context(), target, "k")
 				return err == nil && got.Value == name
 			}, 30*time.Second, 20*time.Millisecond, "%s has what was written before", target)
-			status, err = nodes.Status(t.Context(), target)
-			require.NoError(t, err)
-			require.NotEqual(t, "second", status.Version)
+			require.NotEqual(t, "second", statusOf(t, nodes, target).Version)
 			require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 		})
 	}

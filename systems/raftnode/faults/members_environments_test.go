@@ -1,17 +1,20 @@
 package faults_test
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
 	"coup/nemesis"
 	"coup/nemesis/catalogue"
+	"coup/raftnode/api"
 	"coup/raftnode/client"
 )
 
@@ -76,22 +79,66 @@ func reported(t *testing.T, c cluster.Cluster) (voters []string, leader string) 
 	return voters, leader
 }
 
+// requireWrite waits until some node acknowledges a write.
+func requireWrite(t *testing.T, c cluster.Cluster, key, value string) {
+	t.Helper()
+	nodes, names := reach(t, c)
+	acknowledges := func(id string) bool {
+		_, err := nodes.Write(t.Context(), id, key, value)
+		return err == nil
+	}
+	require.Eventually(t, func() bool { return slices.ContainsFunc(names, acknowledges) }, 20*time.Second,
+		20*time.Millisecond, "no write was acknowledged")
+}
+
+// answer returns the first result of a request that succeeds.
+func answer[T any](t *testing.T, request func() (T, error)) (result T) {
+	t.Helper()
+	require.EventuallyWithT(t, func(t *assert.CollectT) {
+		var err error
+		result, err = request()
+		require.NoError(t, err)
+	}, 20*time.Second, 20*time.Millisecond)
+	return result
+}
+
+func statusOf(t *testing.T, nodes *client.Client, id string) api.Status {
+	t.Helper()
+	return answer(t, func() (api.Status, error) { return nodes.Status(t.Context(), id) })
+}
+
+// present is a view that asks the nodes which a cluster has at the time, so also the spare ones.
+type present struct {
+	t *testing.T
+	c cluster.Cluster
+}
+
+func (p present) Leaders(ctx context.Context) []string {
+	view := look(p.t, p.c)
+	defer view.client.Close()
+	return view.Leaders(ctx)
+}
+
+func (p present) Ask(ctx context.Context, node string) (nemesis.Standing, error) {
+	view := look(p.t, p.c)
+	defer view.client.Close()
+	return view.Ask(ctx, node)
+}
+
 type leads string
 
 func (l leads) Leaders(context.Context) []string { return []string{string(l)} }
 
 func tryMembers(t *testing.T, c cluster.Cluster, fault nemesis.Fault) {
-	before, leader := reported(t, c)
+	before, _ := reported(t, c)
 	nodes, names := reach(t, c)
 	require.Equal(t, names, before)
 	for _, id := range names { // a node that has just started would not handle SIGTERM yet
-		require.Eventually(t, func() bool { _, err := nodes.Status(t.Context(), id); return err == nil },
-			20*time.Second, 20*time.Millisecond)
+		statusOf(t, nodes, id)
 	}
-	_, err := nodes.Write(t.Context(), leader, "k", fault.Name)
-	require.NoError(t, err)
+	requireWrite(t, c, "k", fault.Name)
 	require.NoError(t, fault.Check(c))
-	installed, out := fault.Install(t.Context(), c, asked{nodes, names}, rand.New(rand.NewPCG(7, 7)))
+	installed, out := fault.Install(t.Context(), c, present{t, c}, rand.New(rand.NewPCG(7, 7)))
 	require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 	voters, _ := reported(t, c)
 	if fault.Name == "switch-upstream" {
@@ -117,13 +164,14 @@ func tryMembers(t *testing.T, c cluster.Cluster, fault nemesis.Fault) {
 	healed := installed.Heal(t.Context())
 	require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 	require.Empty(t, healed.Reason+healed.Breach)
-	after, leader := reported(t, c)
+	after, _ := reported(t, c)
 	require.Equal(t, before, after)
 	nodes, names = reach(t, c)
 	require.Equal(t, before, names)
-	read, err := nodes.Read(t.Context(), leader, "k")
-	require.NoError(t, err)
-	require.Equal(t, fault.Name, read.Value)
+	require.Equal(t, fault.Name, answer(t, func() (string, error) {
+		read, err := nodes.Read(t.Context(), cmp.Or(append(present{t, c}.Leaders(t.Context()), names[0])...), "k")
+		return read.Value, err
+	}))
 	require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 }
 
@@ -154,8 +202,7 @@ func TestAbsenceInNamespaces(t *testing.T) {
 				if fault.Name == "unknown-members" {
 					require.Eventually(t, func() bool { return leading() != "" }, 20*time.Second, 20*time.Millisecond)
 				} else {
-					asked, err := nodes.Status(t.Context(), out.Targets[0])
-					require.NoError(t, err)
+					asked := statusOf(t, nodes, out.Targets[0])
 					require.Len(t, asked.Configuration.Voters, 5, "it has not heard of the change")
 					require.Never(t, func() bool { return leading() != "" }, 3*time.Second, 50*time.Millisecond)
 				}

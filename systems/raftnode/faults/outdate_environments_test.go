@@ -28,6 +28,10 @@ func TestSnapshotsAreOutdatedInNamespaces(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		go writeOn(ctx, view)
+		require.Eventually(t, func() bool { // the transfer of so many keys takes seconds
+			s, err := view.client.Status(ctx, view.nodes[0])
+			return err == nil && s.Applied > 200
+		}, time.Minute, 20*time.Millisecond)
 		faults, err := catalogue.Parse("superseded-snapshot")
 		require.NoError(t, err)
 		require.NoError(t, faults[0].Check(c))
@@ -52,6 +56,7 @@ func TestSnapshotsAreOutdatedInNamespaces(t *testing.T) {
 		healed := installed.Heal(ctx)
 		require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 		require.Greater(t, healed.Changes, 1)
+		require.GreaterOrEqual(t, len(healed.Parts), healed.Changes, "each partition has its own record")
 		require.False(t, late(away))
 		require.Eventually(t, func() bool {
 			s, err = view.client.Status(ctx, away)

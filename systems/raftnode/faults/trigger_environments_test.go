@@ -63,12 +63,15 @@ func tryEvent(t *testing.T, c cluster.Cluster, name string) {
 	var installed nemesis.Installed
 	var out nemesis.Outcome
 	var seen bool
-	// On a busy machine, the proof may take longer than the hold, or the query longer than an election.
+	// On a busy machine, the proof may take longer than the hold, or the query longer than an election. The leader
+	// may also be replaced while a new node starts.
 	for try := range uint64(5) {
 		_, leader = reported(t, c)
+		term := statusOf(t, nodes, leader).Term
 		installed, out = fault.Install(t.Context(), c, leads(leader), rand.New(rand.NewPCG(7, try)))
 		seen = joint(t, c, leader)
-		if out.Result == nemesis.ResultInstalled && (seen || len(out.Sprung.Configuration.Outgoing) == 0) {
+		deposed := out.Sprung != nil && out.Sprung.Term > term && name != "kill-leader@leader"
+		if out.Result == nemesis.ResultInstalled && !deposed && (seen || len(out.Sprung.Configuration.Outgoing) == 0) {
 			break
 		}
 		t.Log(out.Result, out.Reason, seen)
@@ -85,10 +88,9 @@ func tryEvent(t *testing.T, c cluster.Cluster, name string) {
 	require.Equal(t, name == "kill-leader@leader", out.Sprung.Node != leader)
 	healed := installed.Heal(t.Context())
 	require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
-	after, leader := reported(t, c)
+	after, _ := reported(t, c)
 	require.Equal(t, before, after)
-	_, err = nodes.Write(t.Context(), leader, "k", "after")
-	require.NoError(t, err)
+	requireWrite(t, c, "k", "after")
 	require.Empty(t, c.(cluster.ExitReporter).Unexpected())
 }
 

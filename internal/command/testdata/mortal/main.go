@@ -5,7 +5,7 @@
 //	refuses   does not start on data from an earlier process
 //	stumbles  like refuses, but only on the first attempt of each restart
 //	quits     exits a few seconds after each start
-//	leaves    like quits, but with exit code 0
+//	leaves    like quits, but only once, and with exit code 0
 //	unable    never starts
 //	fragile   does not start again if its first start was interrupted
 //	logs      also describes each write in server.log, in its working directory
@@ -132,8 +132,11 @@ func serve(how, dir, at string) {
 			end(1, "an old lock is in the way, and now removed")
 		}
 	}
-	if code, ends := map[string]int{"quits": 3, "leaves": 0}[how]; ends {
-		time.AfterFunc(4*time.Second, func() { end(code, "enough for now") })
+	if how == "quits" {
+		time.AfterFunc(4*time.Second, func() { end(3, "enough for now") })
+	}
+	if how == "leaves" && os.Mkdir(filepath.Join(dir, "left"), 0o755) == nil {
+		time.AfterFunc(4*time.Second, func() { end(0, "enough for now") })
 	}
 	var mu sync.Mutex
 	http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {

@@ -162,7 +162,7 @@ func varyRemoval(ctx context.Context, s *nemesis.Scene, sc *player.Scripted) (er
 		sc.Inject = expelWhileHeld
 		sc.Event = "$victim was removed"
 	}
-	if err = reconfig.ClaimRemoval(s, sc.Cast["victim"], false); err == nil {
+	if err = reconfig.ClaimRemoval(s, sc.Cast["victim"][0]); err == nil {
 		sc.Removal, err = reconfig.BeginRemoval(ctx, s)
 	}
 	return err

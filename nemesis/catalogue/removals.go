@@ -30,15 +30,15 @@ func oftenTheLeader(s *nemesis.Scene) (string, error) {
 	return s.Victim(nemesis.Without(nemesis.Serving(s.View, s.Cluster), unremovable...))
 }
 
-// expelling prepares a script that expels its victim. kills means that it also kills that node.
-func expelling(pick victimPicker, kills bool) player.Variation {
+// expelling prepares a script that expels its victim.
+func expelling(pick victimPicker) player.Variation {
 	return func(ctx context.Context, s *nemesis.Scene, sc *player.Scripted) error {
 		victim, err := pick(s)
 		if err != nil {
 			return err
 		}
 		sc.Cast = map[string][]string{"victim": {victim}}
-		if err = reconfig.ClaimRemoval(s, []string{victim}, kills); err == nil {
+		if err = reconfig.ClaimRemoval(s, victim); err == nil {
 			sc.Removal, err = reconfig.BeginRemoval(ctx, s)
 		}
 		return err
@@ -51,7 +51,7 @@ var replaceNode = player.Scripted{
 	Inject:      emptyVictim,
 	Targets:     "victim",
 	TestsQuorum: true,
-	Vary:        expelling(anyRemovable, true),
+	Vary:        expelling(anyRemovable),
 }.On(reconfig.Changing(false, nemesis.Fault{Name: "replace", Minimum: 3,
 	Summary: "kill a node, remove it and wipe its disk; it rejoins later under the same name"}))
 
@@ -61,7 +61,7 @@ var readd = player.Scripted{
 	Repeats:     true,
 	Targets:     "victim",
 	TestsQuorum: true,
-	Vary:        expelling(anyFollower, false),
+	Vary:        expelling(anyFollower),
 }.On(reconfig.Changing(true, nemesis.Fault{Name: "readd", Minimum: 3,
 	Role:    nemesis.Role{Is: nemesis.RoleFollower, Did: "removed"},
 	Summary: "repeatedly remove a follower and add it back with its data"}))
@@ -69,7 +69,7 @@ var readd = player.Scripted{
 var tornJoin = player.Scripted{
 	Inject:  emptyVictim + "; start victim; crash victim during fsync",
 	Targets: "victim",
-	Vary:    expelling(anyRemovable, true),
+	Vary:    expelling(anyRemovable),
 }.On(nemesis.Fault{
 	Name:    "torn-join",
 	Summary: "replace a node, and cut the new node's power during one of its first fsyncs; it restarts later",
@@ -96,7 +96,7 @@ expel victim
 revert files of victim
 start victim`,
 	Targets: "victim",
-	Vary:    expelling(oftenTheLeader, true),
+	Vary:    expelling(oftenTheLeader),
 }.On(nemesis.Fault{
 	Name:    player.OldCopy,
 	Summary: "kill one node, remove it from the members, and restart it from an older copy of its files; it rejoins later",

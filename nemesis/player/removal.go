@@ -24,6 +24,9 @@ const OldCopy = "old-copy"
 // errPartitioned is the error of a step that deletes or creates a node, whose links could not be proven then.
 var errPartitioned = errors.New("the nodes are partitioned")
 
+// errSeveral keeps a node that has forgotten its removal from forming a majority with others that have missed theirs.
+var errSeveral = errors.New("only a node that is expelled alone may lose its data")
+
 // playerRemoval holds the nodes that a script has expelled.
 type playerRemoval struct {
 	driver   reconfig.Removal // nil if the script expels none, or if not all nodes were voters when it began
@@ -77,10 +80,28 @@ func (p *player) checkPresent(except []string) error {
 	return nil
 }
 
+// checkRemainingVoters returns why the cluster need not make progress without its expelled nodes, or nil if it must.
+func (p *player) checkRemainingVoters() error {
+	if len(p.removal.expelled) == 0 {
+		return nil
+	}
+	for _, node := range p.removal.nodes() {
+		if p.removal.expelled[node].members == nil {
+			return errors.New(node + " may be a member")
+		}
+	}
+	return p.checkPresent(nil)
+}
+
 // checkExpellable returns why nodes cannot be handed to the driver, or nil if they can.
 func (p *player) checkExpellable(ctx context.Context, nodes []string) error {
 	if p.removal.driver == nil {
 		return errors.New("it could not confirm that all nodes were voters")
+	}
+	for _, e := range p.removal.expelled {
+		if e.wiped || e.isNew || e.reverted {
+			return errSeveral
+		}
 	}
 	for _, node := range nodes {
 		stops := !p.processes[node].crashed && reconfig.StopsWhenRemoved(p.scene.Cluster)
@@ -157,6 +178,9 @@ func (p *player) checkDispensable(node string) error {
 	if !p.processes[node].crashed {
 		return errors.New(node + " has not crashed")
 	}
+	if len(p.removal.expelled) > 1 {
+		return errSeveral
+	}
 	return p.checkUndisturbed(node)
 }
 
@@ -214,8 +238,6 @@ func (p *player) startEmpty(ctx context.Context, node string) error {
 	switch {
 	case len(p.network.cuts) > 0:
 		return errPartitioned
-	case len(p.removal.expelled) > 1 && reconfig.StopsWhenRemoved(p.scene.Cluster):
-		return errors.New("a new node would take the other expelled ones for members")
 	case slices.Contains(nemesis.IDs(p.scene.Cluster), node): // a readmission has got that far
 		return nil
 	}

@@ -121,7 +121,7 @@ func (p *player) testOfMajority() (liveness.Test, error) {
 	if err := p.checkTestable(); err != nil {
 		return liveness.Test{}, err
 	}
-	strangers := append(p.members.model.Strangers(), p.members.leaving...)
+	strangers := slices.Concat(p.members.model.Strangers(), p.members.leaving, p.removal.nodes())
 	connected := nemesis.Without(p.majority(), strangers...)
 	absence := "partitioned"
 	if slices.ContainsFunc(p.nodes, p.isHalted) || len(strangers) > 0 {
@@ -149,8 +149,6 @@ func (p *player) checkTestable() error {
 		return errors.New("coup cannot watch the clients")
 	case len(p.breakages) > 0:
 		return errors.New("a clock or a disk is faulty, so the cluster need not make progress")
-	case len(p.removal.expelled) > 0:
-		return errors.New("a node is expelled")
 	case p.isHolding():
 		return errors.New("messages are held, so the cluster need not make progress")
 	case slices.ContainsFunc(p.maintenance.actions, func(m *maintenanceCalls) bool { return !m.stopped }):
@@ -158,7 +156,7 @@ func (p *player) checkTestable() error {
 	case p.majority() == nil:
 		return errors.New("no majority was connected and cleanly apart from the other running nodes")
 	}
-	return nil
+	return p.checkRemainingVoters()
 }
 
 // majority returns the clean side that has a majority of every configuration so far, or nil. A node that has missed a

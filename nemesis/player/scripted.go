@@ -113,6 +113,7 @@ func (sc Scripted) install(ctx context.Context, s *nemesis.Scene, name string) (
 		if healed := f.Heal(ctx); healed.Result == nemesis.ResultHealed {
 			skipped := nemesis.Skipped(cmp.Or(err, errors.New("it "+f.player.unfinished)))
 			skipped.Membership, skipped.DroppedChanges = healed.Membership, healed.DroppedChanges
+			skipped.Breach = healed.Breach
 			return nil, skipped
 		}
 	}

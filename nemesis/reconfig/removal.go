@@ -36,12 +36,13 @@ func BeginRemoval(ctx context.Context, s *nemesis.Scene) (Removal, error) {
 	return h, h.begin(ctx)
 }
 
-// ClaimRemoval claims what a fault needs in order to remove nodes, and to kill them if kills is set.
-func ClaimRemoval(s *nemesis.Scene, nodes []string, kills bool) error {
+// ClaimRemoval claims what a script needs in order to expel a node. That includes its process, which each readmission
+// restarts if it is dead.
+func ClaimRemoval(s *nemesis.Scene, node string) error {
 	if len(nemesis.Serving(s.View, s.Cluster)) == 0 {
 		return errors.New("no majority is left to agree on a change")
 	}
-	return nemesis.Claim(s.View, claimsOf(nodes, kills || StopsWhenRemoved(s.Cluster))...)
+	return nemesis.Claim(s.View, claimsOf([]string{node}, true)...)
 }
 
 func claimsOf(removed []string, withProcesses bool) []nemesis.Resource {

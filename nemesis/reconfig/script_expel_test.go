@@ -15,6 +15,8 @@ import (
 	"coup/history/membership"
 	"coup/internal/judge/proof"
 	"coup/nemesis"
+	"coup/nemesis/catalogue"
+	"coup/nemesis/liveness"
 )
 
 func namesOf(actions []nemesis.ScriptAction) (names []string) {
@@ -68,6 +70,8 @@ func TestAMemberIsNeverWiped(t *testing.T) {
 		"crash n2+n3; expel n2; wipe n2":                  "n3 does not run",
 		"crash n2; expel n2; start n2; crash n2; wipe n2": "n2 may be a member",
 		"crash n2; expel n2; wipe n2; crash n3; start n2": "n3 does not run",
+		"crash n2; expel n2; expel n3; crash n3; wipe n3": "only a node that is expelled alone",
+		"crash n2; expel n2; wipe n2; wipe n2; expel n3":  "only a node that is expelled alone",
 		"expel all": "no voter would be left",
 		"crash n2; expel n2; wipe n2; isolate n3; readmit": "the nodes are partitioned",
 	} {
@@ -118,12 +122,31 @@ func TestTheMembersAreCheckedAgainAfterTheStepsThatFollowAReadmission(t *testing
 	})
 }
 
-// Catches concurrent calls of the driver, under the race detector.
-func TestSeveralWipedNodesStartInOneStep(t *testing.T) {
+func TestTheRemainingVotersMustServeWhileANodeIsExpelled(t *testing.T) {
+	for text, untested := range map[string]string{"expel n2; require write": "",
+		"crash n2; expel n2; wipe n2; require catch-up": "",
+		"expel n2; isolate n3; require write":           "the remaining voters are partitioned"} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newRoleStore(t, 3, "linearizable", "", 1)
+			healed := s.play(text)
+			require.Empty(t, s.missed, text)
+			require.Equal(t, untested == "", healed.Untested == "", healed.Untested)
+			require.Contains(t, healed.Untested, untested)
+		})
+	}
+}
+
+func TestNoReadmissionCuresAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newMemberStore(t, 5, "linearizable", "", 1)
-		s.tick = time.Microsecond
-		healed := s.requireRestoredBy("crash n2+n3; expel n2+n3; wipe n2; wipe n3; wipe n3; start all", 1)
-		require.Empty(t, healed.Untested)
+		s := newRoleStore(t, 3, "linearizable", "", 1)
+		time.AfterFunc(2*time.Second, func() { s.leaderless.Store(true) })
+		faults, err := catalogue.Parse("script=expel n2; wait 30s; readmit")
+		require.NoError(t, err)
+		active, _ := faults[0].Install(t.Context(), s, s, rand.New(rand.NewPCG(1, 1)))
+		finish(t, active)
+		require.Equal(t, []liveness.Goal{liveness.Write}, s.missed)
+		require.NotContains(t, s.voters(), "n2")
+		s.leaderless.Store(false)
+		require.Equal(t, nemesis.ResultHealed, active.Heal(t.Context()).Result)
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"coup/internal/format"
 	"coup/internal/judge/actions"
 	"coup/internal/judge/diagnosis"
+	"coup/nemesis"
 )
 
 func (r Run) record() diagnosis.Record {
@@ -101,7 +102,7 @@ func (f *fault) parts(all []actions.Action) []actions.Action {
 	if f.source.Operation != "" || f.source.Within != "" && len(f.source.Steps()) == 0 {
 		return nil
 	}
-	requests := f.source.Install.Membership != nil || f.source.Heal.Membership != nil
+	requests := f.source.Install.Membership != nil || f.class == nemesis.ClassMembership
 	if f.source.Heal.Parts != nil && !requests && f.cause != Partition {
 		return nil
 	}

@@ -75,10 +75,7 @@ func (p *pace) turn(now time.Duration, generate func(process int) Op) Next {
 	if !free {
 		return Next{Kind: Wait, At: p.options.Until}
 	}
-	interval, slack := p.interval(), timerSlack
-	if factor := p.options.RateFactor; factor != nil {
-		interval = time.Duration(float64(interval) / *factor)
-	}
+	interval, slack := p.scaled(p.interval()), timerSlack
 	if p.burst {
 		slack = burstSlack
 	}
@@ -111,6 +108,14 @@ func (p *pace) gap(interval time.Duration) time.Duration {
 		interval = meanBatch * min(interval*lightFactor, max(interval, longestLightInterval))
 	}
 	return time.Duration(p.random.Int64N(int64(2 * interval)))
+}
+
+// scaled applies Options.RateFactor to a time between two operations.
+func (p *pace) scaled(interval time.Duration) time.Duration {
+	if p.options.RateFactor == nil {
+		return interval
+	}
+	return time.Duration(float64(interval) / *p.options.RateFactor)
 }
 
 // interval returns the mean time between two operations.

@@ -236,7 +236,7 @@ func (g *readers) ticks(n time.Duration) time.Duration {
 	if g.base.light {
 		n *= lightFactor
 	}
-	return n * g.tick
+	return n * g.base.scaled(g.tick)
 }
 
 // Next implements Generator.
@@ -270,7 +270,7 @@ func (g *readers) Next(now time.Duration) Next {
 		next.At = min(next.At, due)
 		return next
 	}
-	g.next = now + g.tick
+	g.next = now + g.base.scaled(g.tick)
 	op, p := g.choose(now, node)
 	if p.node == "" {
 		next.At = min(next.At, g.next)

@@ -72,7 +72,7 @@ func (a *app) describeCell(c *batch.Cell, cmd *cobra.Command) (err error) {
 		chosen, _ := run.chooseFaults() // they have been validated
 		planned.Options, planned.Faults = run.Options, chosen.Selection.Faults()
 		c.CrashPoints = cmd.Name() == "run" && environment != testbed.Simulator && environment != testbed.Docker &&
-			system.Traits().Attached == nil && run.Options.Recipe == "" &&
+			system.Traits().Attached == nil && run.Options.Recipe == "" && !chosen.Selection.Adaptive() &&
 			slices.ContainsFunc(chosen.Selection.Faults(), crashfault.UsesImages)
 	} else if system, err = a.FindSystem(cmp.Or(name, raftnode.Name)); err != nil {
 		return err

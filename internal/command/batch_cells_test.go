@@ -9,10 +9,10 @@ import (
 	"coup/internal/campaign/batch"
 )
 
-func TestOnlyACellThatSearchesCrashPointsGetsTimeForThem(t *testing.T) {
+func TestOnlyAFixedScheduleWithCrashPointsGetsTimeForThem(t *testing.T) {
 	for line, searches := range map[string]bool{
-		"run --env=netns": true, "run --env=netns --faults=kill-leader": false, "run --env=sim": false,
-		"soak --env=netns": false,
+		"run --env=netns --faults=crash-point,kill-leader": true, "run --env=netns --faults=kill-leader": false,
+		"run --env=netns": false, "run --env=sim": false, "soak --env=netns": false,
 	} {
 		cells := []batch.Cell{{Command: strings.Fields(line)}}
 		require.NoError(t, testApp().checkCells(t.Context(), cells), line)

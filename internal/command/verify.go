@@ -30,7 +30,7 @@ func (a *app) newVerify() *cobra.Command {
 		Long: `Test a cluster of 5 nodes for about a minute: kill, pause and partition its leader, kill all nodes,
 and send concurrent membership changes while the leader fails. The default schedule fills the rest of
 the minute. The history must be linearizable, and raftnode's action logs must obey Raft's invariants.
-A violation ends the run at once. If a required fault was missed, the run takes up to twice as long.
+A violation ends the run at once. If a required fault was missed, the run takes longer.
 Without --system, it tests raftnode, even if ./coup.toml exists.`,
 		Args:        cli.NoArguments,
 		Annotations: map[string]string{refusalAnnotation: "verify has fixed settings: use coup run"},

@@ -60,7 +60,7 @@ type Cell struct {
 	SystemEntries []checker.KnownFailure `json:"-"` // the known failures that the system itself lists
 	Warnings      []string               `json:"-"` // about its flags and its system file
 	KeepGoing     bool                   `json:"-"` // the batch adds --keep-going
-	CrashPoints   bool                   `json:"-"` // it is a run that searches them, which takes extra time
+	CrashPoints   bool                   `json:"-"` // a fixed schedule searches them, which takes extra time
 	// BuildImages builds the images of its nodes, and keeps a results directory out of them. It may be nil.
 	BuildImages func(ctx context.Context, results string) `json:"-"`
 }

@@ -41,8 +41,12 @@ type idleSample struct {
 // NewGauge starts a Gauge, which the caller must close.
 func NewGauge() *Gauge {
 	g := &Gauge{closed: make(chan struct{}), meter: machine.NewMeter(), at: time.Now()}
+	every := sampleEvery
+	if machine.CPUs() < 1 { // no further cluster fits, and under a quota each sample reads all processes
+		every = settleTime
+	}
 	go func() {
-		for tick := time.Tick(sampleEvery); ; {
+		for tick := time.Tick(every); ; {
 			select {
 			case <-g.closed:
 				return

@@ -19,7 +19,7 @@ const (
 	// They take one third if the recording has stopped by then, so that the rest of the search is live.
 	// Maintenance does not count as another fault.
 	soleImagesFrom = 30 * time.Second
-	// Any other run of at least schedule.LongRun spends a further 1/imageShare of its duration on them.
+	// Any other run of at least schedule.LongRun spends 1/imageShare of its duration on them.
 	imageShare = 8
 	// A search that goes on past failures spends up to twice that share to reach leastSearchTime, because the controls
 	// and the first trials take equally long however short it is.
@@ -102,6 +102,14 @@ func (p Plan) Owed(spent time.Duration) time.Duration {
 	return 0
 }
 
+// Reserved returns the time for images that is known before the workload, and that shortens it.
+func (p Plan) Reserved() time.Duration {
+	if !p.Records || p.sole || p.Only != nil {
+		return 0
+	}
+	return p.Budget(0, Window{})
+}
+
 // LiveDuration returns how long the workload runs, given its recording so far. loaded is when it began.
 func (p Plan) LiveDuration(recording *disktrace.Recording, loaded time.Time) time.Duration {
 	d := p.run.Spec.Duration
@@ -117,7 +125,7 @@ func (p Plan) LiveDuration(recording *disktrace.Recording, loaded time.Time) tim
 	return max(2*d/3, least)
 }
 
-// Budget returns the time for images, after a workload of some length.
+// Budget returns the time for images, once the run has spent some of its duration.
 func (p Plan) Budget(ranFor time.Duration, w Window) time.Duration {
 	d := p.run.Spec.Duration
 	switch {

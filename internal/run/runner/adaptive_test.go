@@ -329,6 +329,18 @@ func TestFaultIDsContinueAfterTheFirstStart(t *testing.T) {
 	require.Greater(t, l.timeline.Load, l.timeline.Formed)
 }
 
+// Catches a schedule that goes on injecting faults in the time of the crash images.
+func TestTheScheduleLeavesTheReservedTime(t *testing.T) {
+	a := newAdaptiveTest(usualFaults...)
+	a.options.Duration = 2 * time.Minute
+	recorded := new(memoryRecorder)
+	l := newLoop(a.world, a.options, subject{nodes: a.world.nodes}, a.faults, recorded, nil)
+	l.reserved = 30 * time.Second
+	l.run()
+	require.InDelta(t, 90, (l.timeline.Quiet - l.timeline.Load).Seconds(), 3)
+	require.InDelta(t, 85, (recorded.faults[len(recorded.faults)-1].Start - l.timeline.Load).Seconds(), 6)
+}
+
 var essentialFaults = []string{"kill-leader", "isolate-leader", "kill-all-syncing", reconfig.ConcurrentReconfig}
 
 // Catches a slow machine on which the run passes after fewer kinds of faults, instead of taking longer.

@@ -22,9 +22,8 @@ import (
 )
 
 const (
-	// The search spends an eighth of the duration on first starts, in addition to the duration, but only in a run that
-	// is simulated or lasts at least schedule.LongRun. It spends a quarter if the run has no other fault and no
-	// crash images.
+	// The search spends an eighth of the duration on first starts, but only in a run that is simulated or lasts at least
+	// schedule.LongRun. It spends a quarter if the run has no other fault and no crash images.
 	firstStartShare     = 8
 	soleFirstStartShare = 4
 	// earlyFirstStarts replaces that time in a default run, whose workload must not wait, if the crash images or an

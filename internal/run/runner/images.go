@@ -19,6 +19,7 @@ import (
 	"coup/internal/results/rundir"
 	"coup/internal/run/crashimage"
 	"coup/internal/run/imageplan"
+	"coup/internal/run/schedule"
 	"coup/nemesis"
 	"coup/nemesis/crashfault"
 	"coup/nemesis/primitive"
@@ -99,12 +100,29 @@ func (r *running) hasImages() bool {
 	return can && r.images.recording != nil && len(r.images.recording.Traces()) > 0
 }
 
+// reservedTime returns the part of the duration that the search of the first start has taken, and that crash images
+// will take after the workload. A fixed schedule has planned its faults for the whole duration, so it reserves none.
+func (r *running) reservedTime(l *loop) (reserved time.Duration) {
+	o := r.Options
+	if !o.Adaptive || o.Schedule != nil || o.Environment == simulatedEnvironment || r.world != nil {
+		return 0
+	}
+	if l.timeline.Formed > 0 && o.Duration >= schedule.LongRun {
+		reserved = l.timeline.Formed - r.images.formed
+	}
+	if r.hasImages() {
+		reserved += r.images.Reserved()
+	}
+	return min(reserved, o.Duration/2)
+}
+
 // liveDuration returns how long the workload runs, as far as is known now.
 func (r *running) liveDuration(l *loop) time.Duration {
-	if !r.hasImages() || l.live.found != "" { // a run that has failed sets no time aside
-		return r.Options.Duration
+	most := r.Options.Duration - l.reserved
+	if !r.hasImages() || l.live.found != "" { // a run that has failed sets no further time aside
+		return most
 	}
-	return r.images.LiveDuration(r.images.recording, r.clock.Add(r.info.Timeline.Load))
+	return min(most, r.images.LiveDuration(r.images.recording, r.clock.Add(r.info.Timeline.Load)))
 }
 
 // announceEndOfRecording tells the user once if the recording has stopped early.
@@ -160,7 +178,7 @@ func (r *running) crashImages(ctx context.Context) {
 		return
 	}
 	window, ok := r.images.Window(r.ending(ctx, l))
-	budget := r.images.Budget(l.ranFor, window)
+	budget := r.images.Budget(l.ranFor+l.reserved, window)
 	if ctx.Err() != nil || budget <= 0 {
 		return
 	} else if !ok {

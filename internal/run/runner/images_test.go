@@ -149,3 +149,19 @@ func TestTheTrialOfMembershipRequestsHasNoImages(t *testing.T) {
 	images.tried = 0
 	require.Equal(t, []record.Span{{From: 1, To: 2}}, images.excluded(timeline, false))
 }
+
+// Catches a run that takes a quarter longer than its duration.
+func TestTheFirstStartAndTheImagesArePartOfTheDuration(t *testing.T) {
+	other, _ := catalogue.Find("kill-all")
+	s := imageSetupFor(t, 4*time.Minute, "", other)
+	r := &running{Setup: s, images: s.planImages(), cluster: recordedCluster{}, clock: time.Now()}
+	defer r.images.recording.NewTrace("n1", filepath.Join(t.TempDir(), "trace")).Remove()
+	r.images.formed = time.Second
+	l := &loop{timeline: record.Timeline{Formed: 11 * time.Second}}
+	l.reserved = r.reservedTime(l)
+	require.Equal(t, 200*time.Second, r.liveDuration(l))
+	require.Equal(t, 30*time.Second, r.images.Budget(r.liveDuration(l)+l.reserved, imageplan.Window{}))
+
+	r.Options.Adaptive = false
+	require.Zero(t, r.reservedTime(l), "a fixed schedule needs its whole duration")
+}

@@ -101,6 +101,7 @@ type loop struct {
 	logs         *logWatch // nil if the nodes have no logs
 	lastID       int       // of the faults in the first start
 	warmth       warmUpResult
+	reserved     time.Duration // the part of the duration that is not for the workload
 	ranFor       time.Duration // the last result of hooks.duration
 	loaded       workload.Load // the generator of the workload
 	problems     []string      // harness errors
@@ -120,6 +121,7 @@ type loop struct {
 	hang         hangWatch
 	hold         holdback
 	rateFactor   float64 // see workload.Options
+	relief       *relief // nil unless the rate follows the machine's CPU time
 	ended        bool    // the World has ended
 }
 
@@ -160,6 +162,7 @@ func newLoop(world World, o Options, s subject, faults []nemesis.Fault, r record
 		Coverage:  checker.Options{Model: o.Model(), Operations: o.operations(s.capabilities)},
 		OpTimeout: o.OpTimeout, SettleTimeout: l.settleTimeout(),
 		Notify: func(kind workload.NoticeKind) { l.notify(kind) }, Fail: l.problem, Healthy: l.healthy,
+		Stalled: l.stalled,
 	}, l)
 	l.live = newLiveCheck(o, l.observer != Silent{})
 	l.live.sparing = s.team.Additional

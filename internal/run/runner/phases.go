@@ -113,11 +113,12 @@ type warmUpResult struct {
 // warmUp is the phase in which clients work without faults. It returns their generator, which the later phases go on
 // using.
 func (l *loop) warmUp() workload.Load {
+	l.relieveSmallMachine()
 	o := l.options
 	begun := l.begin(StepWarmUp)
 	l.timeline.Load = begun
 	l.phase()
-	l.left = begun + o.Duration
+	l.left = begun + o.Duration - l.reserved
 	l.live.owed = l.live.diagnosable
 	g := l.workload.Load(workload.Options{
 		Seed: o.Seed, Nodes: l.nodes, Rate: o.Rate, Concurrency: o.Concurrency, Keys: o.Keys, KeyPrefix: o.KeyPrefix,
@@ -151,7 +152,7 @@ func (l *loop) warmUp() workload.Load {
 		l.left += step
 	}
 	begun = warm.end() + saved - o.WarmUp
-	l.left = begun + o.Duration
+	l.left = begun + o.Duration - l.reserved
 	if o.Overtime > 0 {
 		l.awaitBaseline(g)
 	}
@@ -180,8 +181,9 @@ func (l *loop) faults(g workload.Load) {
 			l.timeline.Baseline = l.world.Now()
 			l.phase()
 		}
+		l.relieveMachine()
 		l.injector.begin(schedule.Baseline{Start: begun, Now: l.world.Now(), OneServer: l.successes.before.Alone(),
-			LastID: l.lastID})
+			LastID: l.lastID, Reserved: l.reserved})
 		l.driveFaults(g, begun)
 	}
 	l.injector.finish()

@@ -180,6 +180,7 @@ func (r *running) closeLoop(l *loop) {
 	l.handleExits(nil) // exits since the latest round
 	r.note(l)
 	r.recordRate(l.options.Rate)
+	record.Warn(&r.info.Scope, l.relief.warnings()...)
 	r.info.SetupError = l.setupError
 	r.noteSupervised()
 	r.info.Stalls, r.info.Jumps = world.stalls.seen()

@@ -18,7 +18,7 @@ const (
 	// It is then polled every calmPoll, because the polls would otherwise cost more than its nodes do.
 	calmAfter = 3 * time.Second
 	calmPoll  = time.Second
-	// scriptPoll is the time between two rounds while a script takes steps that do not wait for the nodes' status.
+	// scriptPoll is the time between two rounds while the poller is unhurried.
 	scriptPoll = 400 * time.Millisecond
 )
 
@@ -29,7 +29,7 @@ type poller struct {
 	pending      bool
 	disturbed    time.Duration // when the cluster was last seen not to be calm
 	calm         bool
-	unhurried    bool // a script is playing, and does not wait for the nodes' status
+	unhurried    bool // a script is playing or the machine is overloaded, and no step waits for the nodes' status
 }
 
 // completed implements tracker. A comparison that fails is a normal result.
@@ -69,7 +69,8 @@ func (l *loop) poll(now time.Duration) {
 		l.poller.disturbed = now
 	}
 	l.poller.calm = now >= l.poller.disturbed+calmAfter
-	l.poller.unhurried = l.mayBeCalm() && l.injector.playsRandomScript() && !l.injector.watch.isAwaited(now)
+	sparing := l.injector.playsRandomScript() || l.relief.active()
+	l.poller.unhurried = l.mayBeCalm() && sparing && !l.injector.watch.isAwaited(now)
 	if now >= l.poller.due() {
 		l.poller.pending, l.poller.began = true, now
 		l.world.Observe(l.observed)

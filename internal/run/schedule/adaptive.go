@@ -219,7 +219,7 @@ func (a *adaptive) nextEpisode(now time.Duration) []strategy.Move {
 		}
 	} else if overdue != "" {
 		a.turn, first = a.rotation.take(overdue)
-	} else if a.turn, first = a.rotation.next(elapsed, a.spec.Duration-elapsed); a.turn == nil {
+	} else if a.turn, first = a.rotation.next(elapsed, a.end()-now); a.turn == nil {
 		a.finished = a.rotation.onlyRandom
 		return nil
 	}
@@ -388,5 +388,14 @@ func (a *adaptive) Polled(s Status) {
 // Over implements Schedule. The workload outlasts its duration for an active fault, and for the required ones.
 func (a *adaptive) Over(now time.Duration, expired bool) bool {
 	expired = expired || (a.finished || a.run.Team.dismissed()) && len(a.moves) == 0 && a.lane.exhausted()
-	return expired && a.lane.Idle() && (!a.owes() || now >= a.end()+a.spec.Overtime)
+	return expired && a.lane.Idle() && (!a.owes() || now >= a.end()+a.overtime())
+}
+
+// overtime returns how long the run may go on for its required faults. It makes up for the time in which the machine
+// was stalled, up to twice its length.
+func (a *adaptive) overtime() time.Duration {
+	if a.run.Stalled == nil {
+		return a.spec.Overtime
+	}
+	return a.spec.Overtime + min(a.run.Stalled(), 2*a.spec.Overtime)
 }

@@ -26,6 +26,8 @@ type pacer struct {
 	lane   *Lane
 	load   loadShape
 	start  time.Duration // when the workload began
+	// reserved is as in Baseline.
+	reserved time.Duration
 
 	hold     strategy.Hold // of the current fault
 	window   progress.CoverageRow
@@ -54,7 +56,7 @@ func newPacer(spec Spec, run Run) pacer {
 }
 
 // end returns when the workload's duration is over.
-func (p *pacer) end() time.Duration { return p.start + p.spec.Duration }
+func (p *pacer) end() time.Duration { return p.start + p.spec.Duration - p.reserved }
 
 // Lanes implements Schedule.
 func (p *pacer) Lanes() []*Lane { return []*Lane{p.lane} }
@@ -65,6 +67,7 @@ func (p *pacer) Begin(b Baseline) {
 		p.servers = p.progress.served
 	}
 	p.start, p.failover = b.Start, max(p.run.Traits.Failover, initialFailover)
+	p.reserved = b.Reserved
 	p.progress.since, p.progress.served = b.Now, map[string]bool{}
 }
 

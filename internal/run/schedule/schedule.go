@@ -97,6 +97,8 @@ type Step struct {
 type Baseline struct {
 	Start time.Duration // when the workload began
 	Now   time.Duration
+	// Reserved is the part of the duration that the run spends outside its workload. Only adaptive schedules have one.
+	Reserved time.Duration
 	// OneServer means that only one node at a time has served clients.
 	OneServer bool
 	// LastID is the highest ID that a fault of the run has had so far. Faults that the schedule adds get higher ones.
@@ -135,6 +137,8 @@ type Run struct {
 	// Healthy probes the cluster, and reports whether the next fault may begin. It becomes true within a bounded time.
 	// Nil means always.
 	Healthy func(now time.Duration, state Recovery) bool
+	// Stalled returns how long the machine has been stalled so far. Nil means never.
+	Stalled func() time.Duration
 	// Fail reports a harness error, which ends the run.
 	Fail func(format string, args ...any)
 }

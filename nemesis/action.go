@@ -47,6 +47,7 @@ type ScriptAction struct {
 
 // The names of the actions that no single fault describes.
 const (
+	Dismiss            = "dismiss" // ends a node that has left the cluster
 	HoldMessages       = "hold-messages"
 	StopClients        = "stop-clients"
 	Terminate          = "terminate"
@@ -75,6 +76,11 @@ func (e Event) Actions() []ScriptAction {
 
 // PartActions is like Actions for [Outcome.Parts].
 func (e Event) PartActions() []ScriptAction { return e.completed(e.Parts) }
+
+// JournalActions is like Actions for [Outcome.Journal]. One whose end was not seen has no evidence of its healing.
+func (e Event) JournalActions() []ScriptAction {
+	return Event{ID: e.ID, Start: e.Start, End: e.End, Outcome: Outcome{Result: ResultHealed}}.completed(e.Journal)
+}
 
 // AllActions returns the actions that a heal event records, whether or not its script is built in.
 func (e Event) AllActions() []ScriptAction { return slices.Concat(e.Actions(), e.PartActions()) }

@@ -138,6 +138,8 @@ type Outcome struct {
 	Lapses       []Lapse            `json:"lapses,omitempty"` // set on healing
 	// Parts is set on healing a compound fault to its actions. The other fields describe the fault as a whole.
 	Parts []ScriptAction `json:"parts,omitempty"`
+	// Journal is set on healing, or on skipping, to the kills, stops, pauses and partitions that no other field has.
+	Journal []ScriptAction `json:"journal,omitempty"`
 	// Breach describes forbidden behavior by a node. It makes the run's verdict a violation.
 	Breach string `json:"breach,omitempty"`
 	// DroppedChanges describes, in clauses, the acknowledged membership changes that no listing showed in time.

@@ -27,6 +27,8 @@ type Partition struct {
 	Targets []string
 	Links   []cluster.Link // all links that the fault may cut
 	Left    []cluster.Link // the links that may still be cut
+
+	entry *JournalEntry // of the latest links that Become has cut
 }
 
 // CutLinks cuts links and verifies the result with probes.
@@ -43,6 +45,20 @@ func CutLinks(ctx context.Context, c cluster.Cluster, targets []string, links []
 // Become changes the partition so that exactly the links in want are cut, and verifies the result. It skips links of
 // nodes that have left the cluster.
 func (s *Partition) Become(ctx context.Context, want []cluster.Link) ([]cluster.Probe, error) {
+	former := s.entry
+	s.entry = nil
+	begun := former.Now()
+	entry := BeginAction(ctx, cutAction, s.Targets...)
+	probes, err := s.become(ctx, want)
+	former.Undone(begun, Outcome{})
+	if len(want) > 0 {
+		s.entry = entry
+		entry.Prove(Outcome{Links: want, Probes: probes}, err)
+	}
+	return probes, err
+}
+
+func (s *Partition) become(ctx context.Context, want []cluster.Link) ([]cluster.Probe, error) {
 	// Cut before restoring, so that a newly isolated node never communicates with one that is being reconnected.
 	if more := PresentLinks(s.Cluster, LinksWithout(want, s.Left)); len(more) > 0 {
 		s.Left = append(s.Left, more...)
@@ -61,10 +77,14 @@ func (s *Partition) Restore(ctx context.Context, links []cluster.Link) error {
 	if len(links) == 0 {
 		return nil
 	}
+	begun := s.entry.Now()
 	if err := s.Network.Restore(ctx, links); err != nil {
 		return err
 	}
-	s.Left = LinksWithout(s.Left, links)
+	if s.Left = LinksWithout(s.Left, links); len(s.Left) == 0 {
+		s.entry.Undone(begun, Outcome{})
+		s.entry = nil
+	}
 	return nil
 }
 
@@ -73,13 +93,16 @@ func (s *Partition) Heal(ctx context.Context) Outcome {
 	ctx, cancel := s.Healing(ctx)
 	defer cancel()
 	outcome := Outcome{Result: ResultHealed, Targets: s.Targets, Links: s.Links}
+	entry := s.entry
+	begun := entry.Now()
 	failed := AllOrEach(s.Left, func(links []cluster.Link) error { return s.Restore(ctx, links) })
 	// The probes decide whether the partition is healed, even if restoring reported an error.
 	var err error
 	if outcome.Probes, err = s.probe(ctx, func(cluster.Link) bool { return true }); err != nil {
 		return outcome.Unless(errors.Join(failed, err))
 	}
-	s.Left = nil
+	s.Left, s.entry = nil, nil
+	entry.Undone(begun, Outcome{Links: s.Links, Probes: outcome.Probes})
 	return outcome
 }
 

@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -24,9 +25,26 @@ func (m Executor) Revive(ctx context.Context, id string) error {
 
 // Process returns the state of a node's process.
 func (m Executor) Process(ctx context.Context, id string) (cluster.ProcessState, error) {
-	return m.Cluster.(interface {
+	observe := journalOf(ctx).observing(id)
+	state, err := m.Cluster.(interface {
 		Process(ctx context.Context, node string) (cluster.ProcessState, error)
 	}).Process(ctx, id)
+	if err == nil {
+		observe(state)
+	}
+	return state, err
+}
+
+// EndProcess calls end, which terminates the process of a running node, and records that in the journal.
+func (m Executor) EndProcess(ctx context.Context, kind ActionKind, id string,
+	end func(context.Context, string) error) error {
+	entry := BeginAction(ctx, kind, id)
+	if err := end(ctx, id); err != nil || entry == nil {
+		return err
+	}
+	states, err := m.States(ctx, []string{id})
+	entry.ProveState(states, cmp.Or(err, InExactState("dead")(id, states[id].State)))
+	return nil
 }
 
 // States returns the states of the nodes' processes.

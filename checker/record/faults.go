@@ -224,6 +224,8 @@ type Fault struct {
 	Actions []Fault
 	// Parts holds the actions of a built-in script, in the same form. Only the fault as a whole excuses anything.
 	Parts []Fault
+	// Journal holds, in the same form, the kills, stops, pauses and partitions that nothing else describes.
+	Journal []Fault
 	// Action names what such an action did: a fault, such as "split", or a maintenance operation.
 	Action string
 	// SparesLeader is set for such an action if it, and all that overlap it, left a known leader alone.

@@ -65,6 +65,13 @@ func addParts(f *record.Fault, heal nemesis.Event) {
 	f.Parts = whole.Actions
 }
 
+// addJournal adds the actions in the journal of an event.
+func addJournal(f *record.Fault, e nemesis.Event) {
+	whole := record.Fault{Name: f.Name}
+	addActions(&whole, e.JournalActions())
+	f.Journal = whole.Actions
+}
+
 // mayHitLeader reports whether an action may cause a failover. Failovers that follow each other at once can keep a
 // correct cluster from serving, although it has a quorum at all times.
 func mayHitLeader(e nemesis.Event) bool {

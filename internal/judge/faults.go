@@ -44,6 +44,7 @@ func JoinFaults(events []nemesis.Event) (faults []record.Fault, err error) {
 			addMaintenance(f, e)
 			addCombination(f, e)
 			addParts(f, e)
+			addJournal(f, e)
 			addStages(f, e)
 			for _, lapse := range e.Lapses { // from then on, the fault may have been active, but is not proven
 				f.To = min(f.To, max(f.From, lapse.From))
@@ -68,6 +69,7 @@ func Installed(e nemesis.Event) record.Fault {
 		HungShutdown: e.ShutdownHung(), Abandoned: e.Abandoned, RestartedFirst: e.RestartedFirst,
 	}
 	addCatches(&f, e)
+	addJournal(&f, e)
 	addMaintenance(&f, e)
 	for _, node := range e.Targets {
 		if state := e.Processes[node].State; fault.Halts && (state == "dead" || state == "paused") {

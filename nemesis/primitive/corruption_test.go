@@ -27,7 +27,7 @@ func TestDamagedFilesArePutBack(t *testing.T) {
 				}
 				fault := faulttest.Find(name)
 				require.NoError(t, fault.Check(s))
-				in, out := fault.Install(t.Context(), s, s, faulttest.Rand(3))
+				in, out := faulttest.Journaled(fault).Install(t.Context(), s, s, faulttest.Rand(3))
 				require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 				node := out.Targets[0]
 				require.Equal(t, "log", out.Damage.File)
@@ -45,6 +45,11 @@ func TestDamagedFilesArePutBack(t *testing.T) {
 				} else {
 					require.Equal(t, []string{"n1"}, others)
 				}
+				kills := len(s.Killed) - 1 // the install event has the first
+				if refuses {
+					kills-- // the node had exited by itself before its files were put back
+				}
+				require.Len(t, healed.Journal, kills, "each further kill has its own record")
 				require.Equal(t, nemesis.ResultHealed, in.Heal(t.Context()).Result, "healing twice")
 			})
 		}

@@ -212,7 +212,7 @@ func (b *BrokenDisk) fail(ctx context.Context, view nemesis.View,
 	ctx, cancel := context.WithTimeout(ctx, nemesis.StartTime)
 	defer cancel()
 	// If it has exited by now, the page cache still holds what it has acknowledged since the error.
-	return output, ensureDead(ctx, b.Breaker, b.Node)
+	return output, ensureDead(ctx, b.Cluster, b.Node)
 }
 
 // A ResponseProber is a View that can tell whether a node hangs, which a kill would hide.
@@ -246,7 +246,7 @@ func (b *BrokenDisk) Heal(ctx context.Context) nemesis.Outcome {
 	outcome := nemesis.Outcome{Result: nemesis.ResultHealed, Targets: []string{b.Node}}
 	state, err := b.Process(ctx, b.Node)
 	if err == nil && b.Disk.Ends != "" && state.PID == b.Was.PID { // it was required to exit, but has not
-		err = ensureDead(ctx, b.Breaker, b.Node)
+		err = ensureDead(ctx, b.Cluster, b.Node)
 	}
 	if err == nil {
 		err = b.start(ctx)

@@ -36,7 +36,7 @@ func killTargets(ctx context.Context, c cluster.Cluster, targets []string) (neme
 }
 
 func rebootTargets(ctx context.Context, c cluster.Cluster, targets []string) (nemesis.Installed, nemesis.Outcome) {
-	d, after, err := endNodes(ctx, c, targets, c.(cluster.Rebooter).Reboot)
+	d, after, err := endNodes(ctx, c, nemesis.KillAction, targets, c.(cluster.Rebooter).Reboot)
 	return d.installed(after, err)
 }
 
@@ -54,25 +54,36 @@ func ending(does, did string, use nemesis.Ability, hit func(context.Context, clu
 // KillNodes kills nodes and verifies that they are dead. Healing the first result restarts them.
 func KillNodes(ctx context.Context, c cluster.Cluster, nodes []string) (*DeadNodes, map[string]cluster.ProcessState,
 	error) {
-	return endNodes(ctx, c, nodes, c.(cluster.Killer).Kill)
+	return endNodes(ctx, c, nemesis.KillAction, nodes, c.(cluster.Killer).Kill)
 }
 
 // ensureDead kills a node that may have exited by itself. Such a node loses its unsynced data too.
-func ensureDead(ctx context.Context, c cluster.Killer, id string) error {
-	if err := c.Kill(ctx, id); !errors.Is(err, os.ErrProcessDone) || cluster.IsLossError(err) {
+func ensureDead(ctx context.Context, c cluster.Cluster, id string) error {
+	err := nemesis.Executor{Cluster: c}.EndProcess(ctx, nemesis.KillAction, id, c.(cluster.Killer).Kill)
+	if !errors.Is(err, os.ErrProcessDone) || cluster.IsLossError(err) {
 		return err
 	}
 	return nil
 }
 
 // endNodes terminates nodes by calling end, and verifies that they are dead.
-func endNodes(ctx context.Context, c cluster.Cluster, nodes []string,
-	end func(context.Context, string) error) (*DeadNodes,
-	map[string]cluster.ProcessState, error) {
+func endNodes(ctx context.Context, c cluster.Cluster, kind nemesis.ActionKind, nodes []string,
+	end func(context.Context, string) error) (_ *DeadNodes, after map[string]cluster.ProcessState, err error) {
 	m := nemesis.Executor{Cluster: c}
 	before, err := m.States(ctx, nodes)
 	d := &DeadNodes{Executor: m, targets: nodes, Before: before}
 	if err == nil {
+		entries := map[string]*nemesis.JournalEntry{}
+		for _, id := range nodes {
+			if before[id].State != "dead" {
+				entries[id] = nemesis.BeginAction(ctx, kind, id)
+			}
+		}
+		defer func() {
+			for id := range d.Before {
+				entries[id].ProveState(after, err)
+			}
+		}()
 		var mu sync.Mutex
 		err = m.Each(nodes, func(id string) error {
 			err := end(ctx, id)
@@ -95,7 +106,7 @@ func endNodes(ctx context.Context, c cluster.Cluster, nodes []string,
 	if err != nil {
 		return d, nil, err
 	}
-	after, err := m.InState(ctx, nodes, "dead")
+	after, err = m.InState(ctx, nodes, "dead")
 	return d, after, err
 }
 

@@ -17,6 +17,10 @@ var Freezing = Action{
 	Hit: func(ctx context.Context, c cluster.Cluster, targets []string) (nemesis.Installed, nemesis.Outcome) {
 		m, processes := nemesis.Executor{Cluster: c}, c.(cluster.Pauser)
 		outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: targets}
+		var entries []*nemesis.JournalEntry
+		for _, id := range targets {
+			entries = append(entries, nemesis.BeginAction(ctx, nemesis.PauseAction, id))
+		}
 		err := m.Each(targets, func(id string) error { return processes.Pause(ctx, id) })
 		if err == nil {
 			outcome.Processes, err = m.InState(ctx, targets, "paused")
@@ -25,6 +29,9 @@ var Freezing = Action{
 			if state, unknown := m.Process(ctx, targets[0]); unknown == nil && state.State == "dead" {
 				return nil, nemesis.Skipped(errors.New(targets[0] + " has died"))
 			}
+		}
+		for _, entry := range entries {
+			entry.ProveState(outcome.Processes, err)
 		}
 		return nemesis.Cleanup{By: m, Undo: func(ctx context.Context, healed *nemesis.Outcome) error {
 			healed.Targets = targets

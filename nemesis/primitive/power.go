@@ -102,7 +102,7 @@ var powerOff = Action{Fault: nemesis.Fault{
 }, Hit: func(ctx context.Context, c cluster.Cluster, targets []string) (nemesis.Installed, nemesis.Outcome) {
 	d, after, anyClean, err := stopNodes(ctx, c, targets)
 	if err == nil {
-		err = d.Each(targets, func(id string) error { return ensureDead(ctx, c.(cluster.Killer), id) })
+		err = d.Each(targets, func(id string) error { return ensureDead(ctx, c, id) })
 	}
 	if err == nil {
 		after, err = d.States(ctx, targets)

@@ -42,7 +42,7 @@ func StopNode(ctx context.Context, c cluster.Cluster, id string) (*DeadNodes, ma
 func stopNodes(ctx context.Context, c cluster.Cluster,
 	nodes []string) (d *DeadNodes, after map[string]cluster.ProcessState, anyClean bool, err error) {
 	failures, clean := make([]error, len(nodes)), make([]bool, len(nodes))
-	d, after, err = endNodes(ctx, c, nodes, func(ctx context.Context, id string) error {
+	d, after, err = endNodes(ctx, c, nemesis.StopAction, nodes, func(ctx context.Context, id string) error {
 		i := slices.Index(nodes, id)
 		failures[i] = c.(cluster.Stopper).Stop(ctx, id)
 		clean[i] = failures[i] == nil

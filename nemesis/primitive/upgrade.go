@@ -10,7 +10,6 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"coup/cluster"
@@ -95,7 +94,6 @@ type upgraded struct {
 	done      int                       // how many nodes were upgraded
 	runs      map[string]nemesis.Binary // the latest verified binary of each node
 	oneWay    string                    // why a rollback is impossible; empty if it may be possible
-	stops     []nemesis.ScriptAction    // one for each switch of a program
 	exit      *cluster.Death            // the latest exit of a node after its program was switched
 }
 
@@ -179,7 +177,7 @@ func (u *upgraded) switchProgram(ctx context.Context, node, to string) error {
 		if u.processes.Switched(node) == (to != "") {
 			return nil
 		}
-		if err := u.stop(ctx, node); err != nil {
+		if _, _, err := StopNode(ctx, u.Cluster, node); err != nil {
 			return err
 		}
 	}
@@ -188,9 +186,10 @@ func (u *upgraded) switchProgram(ctx context.Context, node, to string) error {
 	}
 	u.processes.ExpectExit(node, u.refusal(to))
 	defer u.processes.ExpectExit(node, "")
-	if err := u.restart(ctx, node); err != nil {
+	if err := u.processes.Restart(ctx, node); err != nil {
 		return err
 	}
+	_, _ = u.Process(ctx, node) // ends the stop in the journal, unless the node has refused its files
 	if err := u.caughtUpOrRefused(ctx, node); err != nil {
 		return err
 	}
@@ -204,35 +203,6 @@ func (u *upgraded) switchProgram(ctx context.Context, node, to string) error {
 		return fmt.Errorf("%s runs the program %.12s, and ran %.12s before the upgrade", node, runs, u.first[node])
 	}
 	u.runs[node] = nemesis.Binary{Digest: runs, Version: u.release(ctx, node).Version}
-	return nil
-}
-
-// stop stops a node, and records that action.
-func (u *upgraded) stop(ctx context.Context, node string) error {
-	a := nemesis.ScriptAction{Name: nemesis.Terminate, Heal: nemesis.Event{Fault: RollingRestart, Phase: nemesis.Heal},
-		Install: nemesis.Event{Fault: RollingRestart, Phase: nemesis.Install, Start: u.scene.Elapsed()}}
-	_, states, err := StopNode(ctx, u.Cluster, node)
-	a.Install.End = u.scene.Elapsed()
-	a.Install.Outcome = nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: []string{node},
-		Processes: states}.Unless(err)
-	u.stops = append(u.stops, a)
-	return err
-}
-
-// restart starts a node, which ends its stop if it is seen to run. It may refuse its files and exit before that.
-func (u *upgraded) restart(ctx context.Context, node string) error {
-	begun := u.scene.Elapsed()
-	if err := u.processes.Restart(ctx, node); err != nil {
-		return err
-	}
-	states, _ := u.States(ctx, []string{node}) // without them, the stop lasts until the fault is healed
-	for i, a := range u.stops {
-		if a.Install.Targets[0] == node && a.Heal.Result == "" && states[node].State == "running" {
-			heal := &u.stops[i].Heal
-			heal.Start, heal.End = begun, u.scene.Elapsed()
-			heal.Outcome = nemesis.Outcome{Result: nemesis.ResultHealed, Processes: states}
-		}
-	}
 	return nil
 }
 
@@ -279,7 +249,6 @@ func (u *upgraded) Heal(ctx context.Context) nemesis.Outcome {
 		outcome.RollbackExit = u.exit
 	}
 	outcome.Binaries = maps.Clone(u.runs)
-	outcome.Parts = slices.Clone(u.stops)
 	if err == nil {
 		outcome.Processes, err = u.InState(ctx, u.nodes, "running")
 	}

@@ -430,7 +430,7 @@ func Dismiss(ctx context.Context, m nemesis.Executor, id string, end func(contex
 	wipe bool) error {
 	state, err := m.Process(ctx, id)
 	if err == nil && state.State != "dead" {
-		err = end(ctx, id)
+		err = m.EndProcess(ctx, nemesis.DismissAction, id, end)
 	}
 	if err != nil && !errors.Is(err, os.ErrProcessDone) { // it may have exited in the meantime
 		return err

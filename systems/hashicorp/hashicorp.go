@@ -118,8 +118,10 @@ func (c connection) Observe(ctx context.Context, node cluster.Node) record.Obser
 	if err != nil {
 		return record.Observation{Node: node.ID, Error: err.Error()}
 	}
-	if o.StateAt == 0 { // the hash would be taken for that of Applied, which runs ahead of the state machine
-		o.State = ""
+	// Without a position, the hash would be taken for that of Applied, which runs ahead of the state machine. The first
+	// entry of every log is a configuration, so a state without any command is the state after that entry.
+	if o.State != "" {
+		o.StateAt = max(o.StateAt, 1)
 	}
 	return o
 }

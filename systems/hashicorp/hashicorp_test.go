@@ -71,10 +71,11 @@ func TestClientClassifiesResponses(t *testing.T) {
 	}
 }
 
-// Catches replicas that seem to diverge, because the library counts the first command as applied before it is.
-func TestAStateWithoutAnyCommandHasNoPosition(t *testing.T) {
+// Catches replicas that seem to diverge, because the library counts the first command as applied before it is, and
+// one that escapes the comparison because it never applies any.
+func TestAStateWithoutAnyCommandFollowsTheFirstEntry(t *testing.T) {
 	for position, status := range map[uint64]string{
-		0: `{"applied": 3, "state": "0000000000000000", "state_at": 0}`,
+		1: `{"applied": 3, "state": "0000000000000000", "state_at": 0}`,
 		3: `{"applied": 4, "state": "68e9474d7937c54d", "state_at": 3}`,
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

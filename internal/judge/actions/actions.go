@@ -59,7 +59,13 @@ func (a Action) String() string {
 
 // Of returns the actions of a run in the order of their beginning. It refines the list from which excuses are derived.
 func Of(e record.Evidence) (all []Action) {
-	for _, f := range record.ByAction(slices.Concat(e.FirstStart, e.Faults)) {
+	faults := slices.Concat(e.FirstStart, e.Faults)
+	for _, f := range faults {
+		for _, action := range f.Journal {
+			all = append(all, whole(action))
+		}
+	}
+	for _, f := range record.ByAction(faults) {
 		if f.Attempt == record.Skipped {
 			continue
 		}
@@ -76,20 +82,12 @@ func Of(e record.Evidence) (all []Action) {
 			part.Within = f.Name
 			all = append(all, part)
 		}
-		if outlastsParts(f) || f.Parts == nil && (len(parts) == 0 || (f.Membership == nil || holdsChange(f)) && !f.Routine) {
+		if f.Parts == nil && (len(parts) == 0 || (f.Membership == nil || holdsChange(f)) && !f.Routine) {
 			all = append(all, whole(f))
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Action) int { return cmp.Compare(a.Begun, b.Begun) })
 	return all
-}
-
-// outlastsParts reports whether a fault that records parts is more than those, such as another program or other
-// members. A script is not.
-func outlastsParts(f record.Fault) bool {
-	fault, known := catalogue.Find(f.Name)
-	return known && f.Parts != nil && len(fault.Steps) == 0 && fault.Maintenance == "" ||
-		slices.Contains(fault.Evidence, nemesis.OfBinaries)
 }
 
 // holdsChange reports whether a fault with membership requests is more than those: a state that lasts between them.

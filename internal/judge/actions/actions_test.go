@@ -48,7 +48,7 @@ func TestTheKillOfARaceIsOneAction(t *testing.T) {
 
 func TestAnUpgradeLastsBetweenItsRestarts(t *testing.T) {
 	upgrade := record.Fault{Name: "rolling-upgrade", Attempt: record.Installed,
-		Parts: []record.Fault{{Action: "terminate", Attempt: record.Installed, Targets: []string{"n1"}, Begun: 1}}}
+		Journal: []record.Fault{{Action: "terminate", Attempt: record.Installed, Targets: []string{"n1"}, Begun: 1}}}
 	require.Equal(t, "[rolling-upgrade terminate n1]", fmt.Sprint(Of(record.Evidence{Faults: []record.Fault{upgrade}})))
 }
 

@@ -103,12 +103,12 @@ func (f *fault) parts(all []actions.Action) []actions.Action {
 		return nil
 	}
 	requests := f.source.Install.Membership != nil || f.class == nemesis.ClassMembership
-	if f.source.Heal.Parts != nil && !requests && f.cause != Partition {
+	if (f.source.Heal.Parts != nil || f.source.Heal.Journal != nil) && !requests && f.cause != Partition {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(a actions.Action) bool {
 		other := f.source.Within != "" && !a.Request // an action beside f is a suspect of its own
-		return a.FaultID != f.ID || a.Begun < f.begun || a.Begun > f.cleared || other
+		return a.FaultID != f.ID || a.Begun < f.begun || a.Begun > f.cleared || other || a.Name == nemesis.Dismiss
 	})
 }
 

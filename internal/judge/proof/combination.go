@@ -18,7 +18,8 @@ func (v *verifier) combined() {
 	}
 }
 
-// partsActed checks the actions of a built-in script. A fault that has overlapped it may have seen its new processes.
+// partsActed checks the actions of a built-in script, and those in the journal. A fault that has overlapped them may
+// have seen their new processes.
 func (v *verifier) partsActed() {
 	all, earlier := v.history, *v.history
 	earlier.pids = v.pidsAt[v.ID]
@@ -26,7 +27,31 @@ func (v *verifier) partsActed() {
 	for _, a := range v.PartActions() {
 		v.acted(a, v.installed[v.ID].Start)
 	}
+	for _, a := range v.JournalActions() {
+		v.journaled(a)
+	}
 	v.history = all
+}
+
+// journaled checks an action in the journal of a fault. The fault's own evidence shows that it is over.
+func (v *verifier) journaled(a nemesis.ScriptAction) {
+	if a.Install.Result != nemesis.ResultInstalled {
+		return
+	}
+	done, undone := verifier{Event: a.Install, history: v.history}, verifier{Event: a.Heal, history: v.history}
+	done.install()
+	undone.linksRestored()
+	if len(a.Heal.Processes) > 0 {
+		undone.alive(a.Install)
+	}
+	v.addFromAction(a, done, undone)
+}
+
+// addFromAction adds what two verifiers have found in the events of an action.
+func (v *verifier) addFromAction(a nemesis.ScriptAction, done, undone verifier) {
+	for _, d := range append(done.discrepancies, undone.discrepancies...) {
+		v.addDiscrepancy(d.Missing, "in its action at %s, %s", at(a.Install.Start), d.Text)
+	}
 }
 
 // acted checks an action of a script, which began at start, like the single fault whose events it has.
@@ -65,9 +90,7 @@ func (v *verifier) acted(a nemesis.ScriptAction, start time.Duration) {
 			undone.failpointsCleared(undone.fault().Class, a.Install)
 		}
 	}
-	for _, d := range append(done.discrepancies, undone.discrepancies...) {
-		v.addDiscrepancy(d.Missing, "in its action at %s, %s", at(a.Install.Start), d.Text)
-	}
+	v.addFromAction(a, done, undone)
 }
 
 // rolesChanged checks that the listed members are as a script's request, which has a name, leaves them.

@@ -24,6 +24,8 @@ const (
 	// A search that goes on past failures spends up to twice that share to reach leastSearchTime, because the controls
 	// and the first trials take equally long however short it is.
 	leastSearchTime = 75 * time.Second
+	// finishingTime is for the final reads before the images, and for the trials that outlast their budget.
+	finishingTime = 15 * time.Second
 	// replayedImageTime is how long a replay tries the images of a recorded point, if live hits have not failed.
 	replayedImageTime = time.Minute
 	// mostRefund suffices for the controls and the confirmation of an outage.
@@ -107,7 +109,7 @@ func (p Plan) Reserved() time.Duration {
 	if !p.Records || p.sole || p.Only != nil {
 		return 0
 	}
-	return p.Budget(0, Window{})
+	return p.Budget(0, Window{}) + finishingTime
 }
 
 // LiveDuration returns how long the workload runs, given its recording so far. loaded is when it began.

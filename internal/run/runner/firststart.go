@@ -222,7 +222,10 @@ func (s *firstStarts) round(ctx context.Context, f nemesis.Fault, p nemesis.Plan
 	if s.crashed = outcome.Targets; installed != nil {
 		record(nemesis.Install, start, outcome)
 		start = s.world.Now()
-		record(nemesis.Heal, start, installed.Heal(ctx))
+		journal := nemesis.NewJournal(s.world.Now) // for the crashes during the recovery
+		healed := installed.Heal(journal.Attach(ctx))
+		healed.Journal = journal.Rest(nemesis.Event{}, nemesis.Event{})
+		record(nemesis.Heal, start, healed)
 	}
 	return hits, outcome.Reason
 }

@@ -104,7 +104,7 @@ func (r *running) hasImages() bool {
 // will take after the workload. A fixed schedule has planned its faults for the whole duration, so it reserves none.
 func (r *running) reservedTime(l *loop) (reserved time.Duration) {
 	o := r.Options
-	if !o.Adaptive || o.Schedule != nil || o.Environment == simulatedEnvironment || r.world != nil {
+	if !o.Adaptive || o.Schedule != nil || o.Environment == simulatedEnvironment || r.earlier != nil {
 		return 0
 	}
 	if l.timeline.Formed > 0 && o.Duration >= schedule.LongRun {

@@ -159,7 +159,7 @@ func TestTheFirstStartAndTheImagesArePartOfTheDuration(t *testing.T) {
 	r.images.formed = time.Second
 	l := &loop{timeline: record.Timeline{Formed: 11 * time.Second}}
 	l.reserved = r.reservedTime(l)
-	require.Equal(t, 200*time.Second, r.liveDuration(l))
+	require.Equal(t, 185*time.Second, r.liveDuration(l))
 	require.Equal(t, 30*time.Second, r.images.Budget(r.liveDuration(l)+l.reserved, imageplan.Window{}))
 
 	r.Options.Adaptive = false

@@ -85,6 +85,12 @@ type lane struct {
 	cure  *cure         // nil unless the lane is Active
 	// witness holds an impossible response to an admin request of the latest fault.
 	witness *witness.Witness
+	journal *nemesis.Journal // of the latest fault, including its skipped attempts; nil if the world has no clock
+}
+
+// attach returns the context for an action of the lane's fault.
+func (l *lane) attach(ctx context.Context) context.Context {
+	return l.journal.Attach(l.witness.Attach(ctx))
 }
 
 // A cure is what it takes to end an active fault.
@@ -298,11 +304,17 @@ func (s *injector) install(l *lane, fault nemesis.Fault, planned nemesis.Planned
 		Phase: nemesis.Install, Follows: planned.Follows, Brief: planned.Brief, Load: planned.Load, Like: planned.Like,
 		Prefer: planned.Prefer, Effect: fault.Declared()}
 	prepare := s.listener.injecting(fault)
+	if l.since == 0 || l.id != planned.ID {
+		l.journal = nil
+	}
 	l.Busy, l.fault, l.id, l.witness = true, planned.Fault, planned.ID, new(witness.Witness)
 	s.installing = s.installing || installsAlone(fault)
 	s.world.Inject(l.Class, func(ctx context.Context, c cluster.Cluster, world nemesis.View) error {
 		prepare(ctx)
-		ctx, cancel := s.within(l.witness.Attach(ctx), fault)
+		if clock, has := world.(interface{ Now() time.Duration }); has && l.journal == nil {
+			l.journal = nemesis.NewJournal(clock.Now)
+		}
+		ctx, cancel := s.within(l.attach(ctx), fault)
 		defer cancel()
 		if l.Class == nemesis.ClassOther {
 			if err := s.claims.acquire(l.Class, []nemesis.Resource{{Kind: nemesis.Everything}}); err != nil {
@@ -332,6 +344,7 @@ func (s *injector) install(l *lane, fault nemesis.Fault, planned nemesis.Planned
 				return
 			}
 			s.claims.giveUp(l.Class)
+			event.Journal = l.journal.Rest(event, nemesis.Event{})
 		} else if installed == nil {
 			s.claims.release(l.Class)
 		} else {
@@ -357,7 +370,7 @@ func (s *injector) actAgain(l *lane) {
 	fault, cure := s.faults[l.fault], l.cure
 	l.Busy = true
 	s.world.Inject(l.Class, func(ctx context.Context, _ cluster.Cluster, _ nemesis.View) error {
-		ctx, cancel := s.within(l.witness.Attach(ctx), fault)
+		ctx, cancel := s.within(l.attach(ctx), fault)
 		defer cancel()
 		cure.installed.(nemesis.Periodic).Act(ctx)
 		return nil
@@ -387,7 +400,7 @@ func (s *injector) heal(l *lane) {
 	l.Busy, l.Active.Healing = true, true
 	s.schedule.Healing(l.Lane)
 	s.world.Inject(l.Class, func(ctx context.Context, _ cluster.Cluster, _ nemesis.View) error {
-		ctx, cancel := s.within(l.witness.Attach(ctx), fault)
+		ctx, cancel := s.within(l.attach(ctx), fault)
 		defer cancel()
 		outcome = cure.installed.Heal(ctx)
 		return nil
@@ -422,6 +435,7 @@ func (s *injector) heal(l *lane) {
 		event := nemesis.Event{ID: install.ID, Fault: install.Fault, Kind: install.Kind, Seed: install.Seed,
 			Phase: nemesis.Heal, Start: cure.began, End: i.End, Outcome: outcome}
 		event.Abandoned = s.discarded.Raised() && event.Result != nemesis.ResultHealed
+		event.Journal = l.journal.Rest(install, event)
 		if real, ok := s.world.(*realtime); ok {
 			real.noteLapses(install, &event)
 		}

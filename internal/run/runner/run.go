@@ -34,7 +34,6 @@ func (r *running) run(ctx, killCtx context.Context, render Renderer) (Conclusion
 		return r.check(killCtx, render)
 	}
 	if l.firstStart() {
-		l.reserved = r.reservedTime(l)
 		load := l.warmUp()
 		l.faults(load)
 		if l.heal() && l.catchUp(load) {

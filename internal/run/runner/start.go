@@ -135,7 +135,10 @@ func (r *running) newRealtimeLoop(ctx, killCtx context.Context, nodes systems.Co
 	r.loop, l.exits.feed, l.logs, l.exits.rules, l.earlier = l, r.exits, r.logs, r.info.Check.Processes, r.earlier
 	l.announce, l.duration = r.announce, func() time.Duration { return r.liveDuration(l) }
 	l.maintenance = r.maintenanceState()
-	l.formed = func() bool { return r.tryMembership(l) }
+	l.formed = func() bool {
+		l.reserved = r.reservedTime(l)
+		return r.tryMembership(l)
+	}
 	l.warmedUp = func() {
 		r.findStrayData()
 		r.prepareSpares()

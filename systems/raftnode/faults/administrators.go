@@ -46,7 +46,7 @@ var jointReconfig = nemesis.Fault{
 		if err != nil {
 			return nil, nemesis.Skipped(err)
 		}
-		r := &reconfigurer{memberFault: a, rng: s.Rand, journal: primitive.Journal{Scene: s}, moments: map[moment]bool{}}
+		r := &reconfigurer{memberFault: a, rng: s.Rand, moments: map[moment]bool{}}
 		r.Step = r.runTurn
 		r.Rests = func(int) time.Duration { return nemesis.DrawTime(r.rng, 50*time.Millisecond, 500*time.Millisecond) }
 		err = r.begin(ctx, leader)
@@ -63,7 +63,6 @@ type reconfigurer struct {
 
 	planned  []leaderFault      // the remaining faults of the shuffled round
 	injected nemesis.Successive // the active fault on the leader
-	journal  primitive.Journal
 	done     [][]confchange.Change
 	unknown  []unknownResult // commands that may have taken effect, or still may
 
@@ -321,17 +320,11 @@ func (r *reconfigurer) reconfigure(ctx context.Context, f leaderFault) {
 	heard()
 }
 
-// recordedAs holds the fault whose evidence each leader failure has.
-var recordedAs = map[*primitive.Action]string{&primitive.Killing: primitive.LikeKill,
-	&primitive.Isolating: primitive.LikePartition, &primitive.Freezing: primitive.LikePause}
-
 // inject applies f to the held leader, and counts it if it is verified before the hold ends. Three times out of four,
 // it then waits for the next leader.
 func (r *reconfigurer) inject(ctx context.Context, f leaderFault, h *held) {
 	r.note(h.report)
-	injected, outcome := r.journal.Record(recordedAs[f.deed], func() (nemesis.Installed, nemesis.Outcome) {
-		return f.deed.Hit(ctx, r.Cluster, []string{h.node})
-	})
+	injected, outcome := f.deed.Hit(ctx, r.Cluster, []string{h.node})
 	if injected != nil {
 		r.injected.Now = injected
 	}
@@ -393,17 +386,13 @@ func (r *reconfigurer) depose(ctx context.Context) {
 	s := &nemesis.Partition{Executor: r.Executor, Network: network, Nodes: nodes, Targets: []string{leader}, Links: links,
 		Left: links}
 	before, alone := r.tally.Entered, func() {}
-	var cut nemesis.Outcome
-	r.injected.Now, cut = r.journal.Record(primitive.LikePartition, func() (nemesis.Installed, nemesis.Outcome) {
-		o := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: s.Targets, Links: links}
-		err := network.Cut(ctx, links)
-		if err == nil { // the probes take long enough for the leader to step down
-			_, alone = r.sendAll(ctx, given[0])
-			o.Probes, err = s.Become(ctx, links)
-		}
-		return s, o.Unless(err)
-	})
-	if cut.Result == nemesis.ResultInstalled {
+	r.injected.Now = s
+	err := network.Cut(ctx, links)
+	if err == nil { // the probes take long enough for the leader to step down
+		_, alone = r.sendAll(ctx, given[0])
+		_, err = s.Become(ctx, links)
+	}
+	if err == nil {
 		if next := r.elected(ctx, others); next != "" {
 			given[1].node = next
 			_, others := r.sendAll(ctx, given[1:]...)
@@ -503,7 +492,7 @@ func (r *reconfigurer) Heal(ctx context.Context) nemesis.Outcome {
 	if err != nil {
 		return nemesis.Outcome{
 			Result: nemesis.ResultNotHealed, Targets: r.movable, Reason: err.Error(),
-			Breach: cmp.Or(r.breach, r.broken), Parts: r.journal.Parts(),
+			Breach: cmp.Or(r.breach, r.broken),
 		}
 	}
 	// The following changes only restore the membership, so they are not counted.
@@ -512,6 +501,5 @@ func (r *reconfigurer) Heal(ctx context.Context) nemesis.Outcome {
 	outcome.Targets, outcome.Changes, outcome.Breach = r.movable, r.tally.Entered, cmp.Or(r.breach, r.broken)
 	tally := r.tally
 	outcome.Joint = &tally
-	outcome.Parts = r.journal.Parts()
 	return outcome
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
+	"coup/internal/testing/faulttest"
 	"coup/nemesis"
 	"coup/nemesis/catalogue"
 	"coup/nemesis/primitive"
@@ -567,7 +568,7 @@ func TestRollingUpgrade(t *testing.T) {
 				s := newFileCluster(t, 5)
 				s.original = first
 				c.change(s)
-				in, out := fault.Install(t.Context(), s, asking{leaders{"n2"}, counter{s}}, random(1))
+				in, out := faulttest.Journaled(fault).Install(t.Context(), s, asking{leaders{"n2"}, counter{s}}, random(1))
 				require.Equal(t, c.install, out.Result, out.Reason)
 				require.Contains(t, out.Reason, c.reason)
 				r := in.(nemesis.Periodic)
@@ -591,8 +592,8 @@ func TestRollingUpgrade(t *testing.T) {
 				require.Empty(t, healed.Untested)
 				require.Equal(t, c.back == "", healed.Reason == "")
 				if c.back == "" {
-					require.Len(t, healed.Parts, 10, "each node is stopped twice")
-					for _, stop := range healed.Parts {
+					require.Len(t, healed.Journal, 10, "each node is stopped twice")
+					for _, stop := range healed.Journal {
 						node := stop.Install.Targets[0]
 						require.Equal(t, "dead", stop.Install.Processes[node].State)
 						require.Equal(t, "running", stop.Heal.Processes[node].State)

@@ -8,7 +8,6 @@ import (
 
 	"coup/cluster"
 	"coup/nemesis"
-	"coup/nemesis/primitive"
 	"coup/raftnode/api"
 	"coup/raftnode/raft"
 )
@@ -33,11 +32,8 @@ var supersededSnapshot = nemesis.Fault{
 			return nil, nemesis.Skipped(err)
 		}
 		links := nemesis.Between([]string{away}, nemesis.Without(nemesis.IDs(c), away))
-		o := &outdatedSnapshot{away: away, journal: primitive.Journal{Scene: s}}
-		outcome := o.record(func() (outcome nemesis.Outcome) {
-			o.Partition, outcome = nemesis.CutLinks(ctx, c, []string{away}, links)
-			return outcome
-		})
+		partition, outcome := nemesis.CutLinks(ctx, c, []string{away}, links)
+		o := &outdatedSnapshot{Partition: partition, away: away}
 		late := cluster.MessageFaults{Late: 1, Longest: nemesis.DrawTime(s.Rand, 50*time.Millisecond, 300*time.Millisecond),
 			Seed: uint64(s.Rand.IntN(1 << 30))}
 		// Delay the follower's requests for snapshot chunks.
@@ -60,7 +56,6 @@ var supersededSnapshot = nemesis.Fault{
 		}
 		return f.Tells(func(healed *nemesis.Outcome) {
 			healed.Orders, healed.Changes = o.done, len(o.done)
-			healed.Parts = o.journal.Parts()
 		}), outcome.Unless(err)
 	},
 }
@@ -88,33 +83,16 @@ func claimFollower(ctx context.Context, c cluster.Cluster, view nemesis.View, rn
 // outdatedSnapshot is an active superseded-snapshot fault.
 type outdatedSnapshot struct {
 	*nemesis.Partition
-	away    string
-	done    []nemesis.Order
-	journal primitive.Journal
-	latest  nemesis.Successive // its healing reconnects the follower
-}
-
-// record records a partition. Its end is not probed, because the transfer that follows it would be over by then.
-func (o *outdatedSnapshot) record(cut func() nemesis.Outcome) (outcome nemesis.Outcome) {
-	reconnect := func(ctx context.Context, _ *nemesis.Outcome) error { return o.Restore(ctx, o.Left) }
-	o.latest.Now, outcome = o.journal.Record(primitive.LikePartition, func() (nemesis.Installed, nemesis.Outcome) {
-		outcome := cut()
-		return nemesis.Cleanup{By: o.Executor, Undo: reconnect}, outcome
-	})
-	return outcome
+	away string
+	done []nemesis.Order
 }
 
 // turn partitions the follower, if necessary, and truncates the leader's log until the follower needs a snapshot. It
 // then reconnects the follower, and makes the leader take a newer snapshot during the transfer.
 func (o *outdatedSnapshot) turn(ctx context.Context) error {
 	if len(o.Left) == 0 {
-		cut := o.record(func() nemesis.Outcome {
-			probes, err := o.Become(ctx, o.Links)
-			return nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: o.Targets, Links: o.Links,
-				Probes: probes}.Unless(err)
-		})
-		if cut.Result != nemesis.ResultInstalled {
-			return errors.New(cut.Reason)
+		if _, err := o.Become(ctx, o.Links); err != nil {
+			return err
 		}
 	}
 	return raftnodesOf(o.Cluster).reached(ctx, leading, func(t nodeReports) error {
@@ -136,7 +114,8 @@ func (o *outdatedSnapshot) turn(ctx context.Context) error {
 		}); err != nil {
 			return err
 		}
-		if err := o.latest.End(ctx); err != nil {
+		// The links are not probed, because the transfer would be over by then.
+		if err := o.Restore(ctx, o.Left); err != nil {
 			return err
 		}
 		return o.overtake(ctx, t, leader)

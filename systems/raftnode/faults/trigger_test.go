@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
+	"coup/internal/testing/faulttest"
 	"coup/nemesis"
 	"coup/nemesis/catalogue"
 	"coup/raftnode/actionlog"
@@ -422,7 +423,7 @@ func TestAdminCommandsConflict(t *testing.T) {
 				h := newEventCluster(t, 5)
 				fault := parsed(t, "joint-reconfig")
 				require.NoError(t, fault.Check(h))
-				in, out := fault.Install(t.Context(), h, leaders{"n1"}, random(seed))
+				in, out := faulttest.Journaled(fault).Install(t.Context(), h, leaders{"n1"}, random(seed))
 				require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 				require.Len(t, out.Targets, 3)
 				act(t, in, 63) // nine cycles of all leader faults, because all commands of a turn may be refused
@@ -431,7 +432,7 @@ func TestAdminCommandsConflict(t *testing.T) {
 				require.Empty(t, healed.Reason)
 				h.requireAsBefore(t, 5)
 				j := healed.Joint
-				require.GreaterOrEqual(t, len(healed.Parts), j.Killed+j.Cut+j.Paused+j.Deposed)
+				require.GreaterOrEqual(t, len(healed.Journal), j.Killed+j.Cut+j.Paused+j.Deposed)
 				requireProven(t, fault.Name, out, healed)
 				require.Equal(t, j.Orders, j.Done+j.Refused+j.Uncertain)
 				require.Greater(t, j.Done, 5)

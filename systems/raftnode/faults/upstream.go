@@ -33,12 +33,11 @@ var switchUpstream = nemesis.Fault{
 		if err != nil {
 			return nil, nemesis.Skipped(err)
 		}
-		r := &upstreamFault{memberFault: a, scene: s, journal: primitive.Journal{Scene: s}, kills: s.Rand.IntN(2) == 0}
+		r := &upstreamFault{memberFault: a, scene: s, kills: s.Rand.IntN(2) == 0}
 		f := nemesis.Compose(s.Cluster).Then(func(ctx context.Context, _ *nemesis.Outcome) error { return r.taken.End(ctx) })
 		f.Parts = append(f.Parts, a)
 		f.Tells(func(healed *nemesis.Outcome) {
 			healed.Orders, healed.Changes = r.moves, len(r.moves)
-			healed.Parts = r.journal.Parts()
 		})
 		f.Rests, f.Lasting, f.Step = nemesis.DrawRhythm(s.Rand).Ups, true, r.move
 		outcome := nemesis.Outcome{Result: nemesis.ResultInstalled}
@@ -54,12 +53,11 @@ var switchUpstream = nemesis.Fault{
 // upstreamFault is an active switch-upstream fault.
 type upstreamFault struct {
 	*memberFault
-	scene   *nemesis.Scene
-	journal primitive.Journal
-	peer    string
-	taken   nemesis.Successive // the active fault on the previous upstream
-	kills   bool               // kill the next upstream instead of partitioning it; alternates
-	moves   []nemesis.Order    // the upstream switches after the first
+	scene *nemesis.Scene
+	peer  string
+	taken nemesis.Successive // the active fault on the previous upstream
+	kills bool               // kill the next upstream instead of partitioning it; alternates
+	moves []nemesis.Order    // the upstream switches after the first
 }
 
 // join starts a new node and makes it a read-only peer.
@@ -134,9 +132,10 @@ func (r *upstreamFault) disableUpstream(ctx context.Context, upstream string) er
 	r.kills = !kill
 	var outcome nemesis.Outcome
 	if kill {
-		r.taken.Now, outcome = r.journal.Kill(ctx, upstream)
+		r.taken.Now, outcome = primitive.Killing.Hit(ctx, r.Cluster, []string{upstream})
 	} else {
-		r.taken.Now, outcome = r.journal.Cut(ctx, upstream, nemesis.Between([]string{upstream}, []string{r.peer}))
+		links := nemesis.Between([]string{upstream}, []string{r.peer})
+		r.taken.Now, outcome = nemesis.CutLinks(ctx, r.Cluster, []string{upstream}, links)
 	}
 	if outcome.Result != nemesis.ResultInstalled {
 		return errors.New(outcome.Reason)

@@ -2,10 +2,12 @@ package faults
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 
 	"coup/internal/judge/proof"
+	"coup/internal/testing/faulttest"
 	"coup/nemesis"
 
 	"github.com/stretchr/testify/require"
@@ -21,7 +23,7 @@ func TestReadOnlyPeerSwitchesUpstream(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					e := elect(t, 3, executor...)
 					require.NoError(t, switchUpstream.Check(e))
-					in, out := switchUpstream.Install(t.Context(), e, leaders{"n1"}, random(seed))
+					in, out := faulttest.Journaled(switchUpstream).Install(t.Context(), e, leaders{"n1"}, random(seed))
 					require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 					require.Equal(t, []string{"n4"}, out.Targets)
 					require.Equal(t, "n4", string(out.Members.ReadOnly[0]))
@@ -49,7 +51,7 @@ func TestReadOnlyPeerSwitchesUpstream(t *testing.T) {
 					require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 					require.Empty(t, healed.Reason)
 					require.Len(t, healed.Orders, 3)
-					require.Len(t, healed.Parts, 4, "each kill and partition has its own record")
+					require.Len(t, healed.Journal, 5, "each kill and partition has its own record, and the dismissal")
 					requireProven(t, "switch-upstream", out, healed)
 					e.requireAsBefore(t, 3)
 					require.Empty(t, e.config.ReadOnly)
@@ -141,7 +143,7 @@ func drawing(t *testing.T, cut bool) uint64 {
 // requireProven requires that the evidence of a fault supports it, and that each of its parts was proven and healed.
 func requireProven(t *testing.T, name string, installed, healed nemesis.Outcome) {
 	t.Helper()
-	for _, a := range healed.Parts {
+	for _, a := range slices.Concat(healed.Parts, healed.Journal) {
 		require.Equal(t, nemesis.ResultInstalled, a.Install.Result, a.Install.Reason)
 		require.Equal(t, nemesis.ResultHealed, a.Heal.Result, a.Heal.Reason)
 	}

@@ -3,6 +3,7 @@ package workload
 import (
 	"cmp"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"coup/history"
@@ -14,6 +15,7 @@ import (
 type FinalReadOptions struct {
 	Seed         uint64
 	Nodes        []string                 // nodes to send requests to; at least one
+	Leader       string                   // the node that is likeliest to serve; may be empty
 	Keys         []string                 // keys to read
 	F            history.F                // operation that reads a key; default history.Read
 	Values       map[string]history.Value // if F is Txn, the transaction for each key; default: read the key
@@ -27,15 +29,16 @@ type FinalReadOptions struct {
 }
 
 // FinalReads is a generator that reads each key until a read succeeds. With FinalReadOptions.Everywhere, a read must
-// replaceProcess at every node.
+// succeed at every node.
 type FinalReads struct {
 	options  FinalReadOptions
 	slots    *slots
 	queue    []finalRead // reads waiting to be sent, in order of time
-	inFlight map[int]place
+	inFlight map[int]finalRead
 	missing  map[place]bool
 	places   []place // all required reads
 	wanted   int     // the number of distinct keys among them
+	server   string  // the node that served the latest read, or else Leader
 }
 
 // A place is a key and the node at which to read it. An empty node means any node.
@@ -43,7 +46,8 @@ type place struct{ key, node string }
 
 type finalRead struct {
 	place
-	at time.Duration // earliest time to send it
+	at       time.Duration // earliest time to send it
+	failures int
 }
 
 // NewFinalReads returns a generator of final reads, which can start at any time.
@@ -55,9 +59,10 @@ func NewFinalReads(options FinalReadOptions) *FinalReads {
 	g := &FinalReads{
 		options:  options,
 		slots:    newSlots(options.FirstProcess, options.Concurrency, options.Nodes, random),
-		inFlight: make(map[int]place),
+		inFlight: make(map[int]finalRead),
 		missing:  make(map[place]bool),
 		wanted:   len(options.Keys),
+		server:   options.Leader,
 	}
 	nodes := []string{""}
 	if options.Everywhere && !options.Alone {
@@ -115,8 +120,10 @@ func (g *FinalReads) Next(now time.Duration) Next {
 	g.queue = g.queue[1:]
 	if read.node != "" {
 		node = read.node
+	} else if read.failures%2 == 1 && slices.Contains(g.slots.nodes, g.server) {
+		node = g.server // random choices alone could keep missing the one member among removed nodes
 	}
-	g.inFlight[process] = read.place
+	g.inFlight[process] = read
 	op := Op{Process: process, F: g.options.F, Key: read.key, Node: node, FollowerRead: read.node != "", Patient: true}
 	if op.F == history.Txn {
 		op.Key, op.Value = "", g.options.Values[read.key]
@@ -141,11 +148,12 @@ func (g *FinalReads) Completed(e history.Event) {
 	}
 	delete(g.inFlight, e.Process)
 	if e.Type == history.OK || foundDamage(e) {
-		delete(g.missing, read)
+		delete(g.missing, read.place)
+		g.server = cmp.Or(e.Node, g.server)
 		return
 	}
 	g.slots.move(e.Process)
-	g.queue = append(g.queue, finalRead{place: read, at: e.Time + g.options.Pause})
+	g.queue = append(g.queue, finalRead{place: read.place, at: e.Time + g.options.Pause, failures: read.failures + 1})
 }
 
 var (

@@ -54,6 +54,6 @@ func (g drain) Completed(e history.Event) {
 	p, asked := g.inFlight[e.Process]
 	if g.FinalReads.Completed(e); asked && e.Type == history.OK && e.Value != nil {
 		// It goes first, so that one queue after the other is finished and the run sees progress.
-		g.missing[p], g.queue = true, append([]finalRead{{place: p}}, g.queue...)
+		g.missing[p.place], g.queue = true, append([]finalRead{{place: p.place}}, g.queue...)
 	}
 }

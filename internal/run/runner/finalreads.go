@@ -77,7 +77,8 @@ func (l *loop) recordLook(look record.Look) {
 
 func (l *loop) finalOptions() workload.FinalReadOptions {
 	nodes := l.writers.inUse(l.nodes, l.round.Nodes, l.timeline.Again)
-	return workload.FinalReadOptions{Seed: l.options.Seed, Nodes: nodes, Concurrency: l.options.Concurrency,
+	leader, _ := l.monitor.leader()
+	return workload.FinalReadOptions{Seed: l.options.Seed, Nodes: nodes, Leader: leader, Concurrency: l.options.Concurrency,
 		Until: workload.Never, Alone: l.successes.before.Alone() && !l.hasReaders()}
 }
 

@@ -35,7 +35,7 @@ func countDisruptions(e record.Evidence, all []actions.Action, r checker.Report)
 	// A partition in stages, or one beside a pause, is not proven to sever its links throughout.
 	for _, f := range e.Faults {
 		if f.Attempt == record.Installed && f.Effect.Network == faultspec.NetworkPartitioned && len(f.Cut) > 0 &&
-			!f.Severs && f.Actions == nil && f.Parts == nil && f.Membership == nil {
+			!f.Severs && f.Actions == nil && f.Parts == nil && !failsLeaders(f) {
 			d.Partitions++
 		}
 	}
@@ -81,3 +81,6 @@ func lastSeenLeading(observations []record.Observation, node string, begun, unti
 	}
 	return false
 }
+
+// failsLeaders reports whether the membership history of a fault has its kills, pauses and partitions.
+func failsLeaders(f record.Fault) bool { return f.Membership != nil && len(f.Membership.Failures) > 0 }

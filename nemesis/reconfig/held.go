@@ -19,8 +19,8 @@ type heldChange struct {
 	added []string
 }
 
-// memberList keeps two faults from changing the members at once, since the requests of each are checked by themselves.
-var memberList = nemesis.Resource{Kind: nemesis.TheMembership}
+// MemberList keeps two faults from changing the members at once, since the requests of each are checked by themselves.
+var MemberList = nemesis.Resource{Kind: nemesis.TheMembership}
 
 func changeMembers(ctx context.Context, s *nemesis.Scene, draw DrawChange) (nemesis.Installed, nemesis.Outcome) {
 	if API(s.Cluster) == nil || len(nemesis.Serving(s.View, s.Cluster)) == 0 {

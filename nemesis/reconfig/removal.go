@@ -46,7 +46,7 @@ func ClaimRemoval(s *nemesis.Scene, node string) error {
 }
 
 func claimsOf(removed []string, withProcesses bool) []nemesis.Resource {
-	claims := append(nemesis.ResourcesOf(nemesis.TheMembership, removed), memberList)
+	claims := append(nemesis.ResourcesOf(nemesis.TheMembership, removed), MemberList)
 	if withProcesses {
 		claims = append(claims, nemesis.ResourcesOf(nemesis.TheProcess, removed)...)
 	}

@@ -29,7 +29,7 @@ func absence(strange bool, f nemesis.Fault) nemesis.Fault {
 	f.Takes, f.Proof = nemesis.ClaimEverything, nemesis.ProbesProof+"; "+reconfig.MembersProof
 	f.Do = func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		c := s.Cluster
-		a, leader, err := newVotersFault(ctx, c, s.Leader)
+		a, leader, err := newVotersFault(ctx, s)
 		if err != nil {
 			return nil, nemesis.Skipped(err)
 		}

@@ -41,8 +41,7 @@ var jointReconfig = nemesis.Fault{
 	Proof: "the leader reports that it is still suspended in joint consensus when the fault against it is verified; the " +
 		"commands explain the membership; after healing, the original membership is restored",
 	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-		c := s.Cluster
-		a, leader, err := newVotersFault(ctx, c, s.Leader)
+		a, leader, err := newVotersFault(ctx, s)
 		if err != nil {
 			return nil, nemesis.Skipped(err)
 		}
@@ -184,13 +183,6 @@ func (r *reconfigurer) verifyMembership(ctx context.Context) bool {
 	return true
 }
 
-// An adminCommand is one admin client's membership command.
-type adminCommand struct {
-	node    string // the node to send it to first
-	alone   bool   // do not follow redirects to other nodes
-	changes []confchange.Change
-}
-
 // sendAll sends all commands concurrently. over is closed when all have finished. heard waits for that and records the
 // results.
 func (r *reconfigurer) sendAll(ctx context.Context, given ...adminCommand) (over <-chan struct{}, heard func()) {
@@ -212,7 +204,7 @@ func (r *reconfigurer) sendAll(ctx context.Context, given ...adminCommand) (over
 }
 
 // sendCommand sends a command and waits up to bound for the response.
-func (m raftnodes) sendCommand(ctx context.Context, bound time.Duration, o adminCommand) error {
+func (m *adminSession) sendCommand(ctx context.Context, bound time.Duration, o adminCommand) error {
 	nodes := slices.Clone(m.Cluster.Nodes())
 	if o.alone {
 		nodes = slices.DeleteFunc(nodes, func(n cluster.Node) bool { return n.ID != o.node })
@@ -224,8 +216,7 @@ func (m raftnodes) sendCommand(ctx context.Context, bound time.Duration, o admin
 	defer operator.Close()
 	ctx, cancel := context.WithTimeout(ctx, bound)
 	defer cancel()
-	_, err = operator.Change(ctx, o.node, o.changes...)
-	return err
+	return m.send(ctx, operator, o)
 }
 
 // recordResult records the result of a command.
@@ -292,14 +283,14 @@ func (r *reconfigurer) chooseCommands(leader string) []adminCommand {
 	voting := r.changes(false)
 	first := voting[r.rng.IntN(len(voting))]
 	others := nemesis.Shuffled(nemesis.Without(nemesis.IDs(r.Cluster), leader), r.rng)
-	given := []adminCommand{{node: leader, changes: first}}
+	given := []adminCommand{{node: leader, changes: first, client: 1}}
 	for i := range 1 + r.rng.IntN(2) {
 		any := r.changes(true)
 		changes := any[r.rng.IntN(len(any))]
 		if i == 0 && r.rng.IntN(2) == 0 {
 			changes = r.inverse(first)
 		}
-		given = append(given, adminCommand{node: others[i], changes: changes})
+		given = append(given, adminCommand{node: others[i], changes: changes, client: 2 + i})
 	}
 	return given
 }
@@ -492,7 +483,7 @@ func (r *reconfigurer) Heal(ctx context.Context) nemesis.Outcome {
 	if err != nil {
 		return nemesis.Outcome{
 			Result: nemesis.ResultNotHealed, Targets: r.movable, Reason: err.Error(),
-			Breach: cmp.Or(r.breach, r.broken),
+			Breach: cmp.Or(r.breach, r.broken), Membership: r.requests.soFar(),
 		}
 	}
 	// The following changes only restore the membership, so they are not counted.

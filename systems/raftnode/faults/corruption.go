@@ -77,7 +77,7 @@ type fileFault struct {
 
 // newFileFault picks the target node.
 func newFileFault(ctx context.Context, s *nemesis.Scene) (*fileFault, error) {
-	a, leader, err := newVotersFault(ctx, s.Cluster, s.Leader)
+	a, leader, err := newVotersFault(ctx, s)
 	if err != nil {
 		return nil, err
 	}

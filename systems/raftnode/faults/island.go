@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"coup/nemesis"
+	"coup/nemesis/reconfig"
 	"coup/raftnode/raft/confchange"
 )
 
@@ -20,10 +21,10 @@ var isolatedRemoval = nemesis.Fault{
 	Class:   nemesis.ClassMembership, Evidence: []nemesis.Evidence{nemesis.OfLinks},
 	Role:   nemesis.Role{Is: nemesis.RoleLeader, Did: "isolated"},
 	Groups: []string{"membership"}, KeepsQuorum: true, Minimum: 3, RealNodes: true, Uses: toReformWithCuts,
-	Takes: []nemesis.Resource{nemesis.ClaimLinks},
+	Takes: []nemesis.Resource{nemesis.ClaimLinks, reconfig.MemberList},
 	Proof: nemesis.ProbesProof + "; the command does not take effect; after healing, the original membership is restored",
 	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-		a, leader, err := newVotersFault(ctx, s.Cluster, s.Leader)
+		a, leader, err := newVotersFault(ctx, s)
 		if err != nil {
 			return nil, nemesis.Skipped(err)
 		}
@@ -33,7 +34,8 @@ var isolatedRemoval = nemesis.Fault{
 		if outcome.Result != nemesis.ResultInstalled {
 			return both, outcome
 		}
-		if a.sendCommand(ctx, islandTime, adminCommand{leader, true, changesOf(confchange.Remove, others)}) == nil {
+		removal := adminCommand{node: leader, alone: true, changes: changesOf(confchange.Remove, others), client: 1}
+		if a.sendCommand(ctx, islandTime, removal) == nil {
 			outcome.Breach = leader + " acknowledged the removal of all other members while it was partitioned from them"
 		}
 		a.pendingUntil = time.Now().Add(pendingTime)

@@ -35,7 +35,7 @@ func reform(ctx context.Context, s *nemesis.Scene,
 	if len(nemesis.Serving(s.View, s.Cluster)) == 0 {
 		return nil, nemesis.Skipped(errors.New("no majority is left to agree on a change"))
 	}
-	a, leader, err := newVotersFault(ctx, s.Cluster, s.Leader)
+	a, leader, err := newVotersFault(ctx, s)
 	if err != nil {
 		return nil, nemesis.Skipped(err)
 	}
@@ -85,6 +85,7 @@ func unlessRefused(ctx context.Context, in nemesis.Installed, outcome nemesis.Ou
 func (a memberChange) needs() []nemesis.Resource {
 	things := append(nemesis.ResourcesOf(nemesis.TheMembership, a.Remove),
 		nemesis.ResourcesOf(nemesis.TheMembership, a.demote)...)
+	things = append(things, reconfig.MemberList)
 	if a.Add > 0 {
 		things = append(things, nemesis.Resource{Kind: nemesis.Newcomers})
 	}
@@ -102,24 +103,25 @@ type memberFault struct {
 	nemesis.PeriodicFault
 }
 
-// newMemberFault returns an altered whose original members are all current nodes.
-func newMemberFault(c cluster.Cluster, leader string) *memberFault {
+// newMemberFault returns a fault whose original members are all current nodes.
+func newMemberFault(s *nemesis.Scene) *memberFault {
+	c := s.Cluster
 	m := raftnodesOf(c)
 	return &memberFault{
-		raftnodes: m, leader: leader, By: m.Executor,
+		raftnodes: m, leader: s.Leader, requests: newRequestLog(s), By: m.Executor,
 		before: nemesis.IDs(c), nodes: c.(cluster.Grower),
 	}
 }
 
-// newVotersFault is like alter, but first verifies that all nodes are voters. It also returns the current leader.
-func newVotersFault(ctx context.Context, c cluster.Cluster, leader string) (a *memberFault, now string, err error) {
-	a = newMemberFault(c, leader)
+// newVotersFault is like newMemberFault, but first verifies that all nodes are voters. It also returns the leader.
+func newVotersFault(ctx context.Context, s *nemesis.Scene) (a *memberFault, leader string, err error) {
+	a = newMemberFault(s)
 	ctx, cancel := context.WithTimeout(ctx, nemesis.ProofTime)
 	defer cancel()
 	if _, err := a.until(ctx, a.checkRestored); err != nil {
 		return nil, "", fmt.Errorf("the members are not the expected ones: %w", err)
 	}
-	return a, a.leader, nil // confirmed by a quorum, so it may differ from the argument
+	return a, a.leader, nil // confirmed by a quorum, so it may differ from the scene's
 }
 
 // install makes the chosen change and verifies it.
@@ -242,6 +244,7 @@ func (a *memberFault) Heal(ctx context.Context) nemesis.Outcome {
 		return err
 	})
 	outcome.Breach = a.broken
+	outcome.Membership = a.requests.soFar()
 	if err == nil {
 		outcome.Members = recordOf(agreed)
 		outcome.Processes, err = a.InState(ctx, slices.Concat(a.Remove, a.demote), "running")

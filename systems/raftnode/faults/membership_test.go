@@ -402,6 +402,9 @@ func TestMembersChangeAndComeBack(t *testing.T) {
 						healed := in.Heal(cancelled)
 						require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 						require.Empty(t, healed.Reason+healed.Breach)
+						require.NoError(t, healed.Membership.Check())
+						sent := healed.Membership.Stats()
+						require.GreaterOrEqual(t, sent.OK+sent.Unknown, 2, "the change and its reversal are checked")
 						e.requireAsBefore(t, nodes)
 						require.Equal(t, before, e.voters())
 						require.Equal(t, nemesis.ResultHealed, in.Heal(t.Context()).Result, "healing twice")
@@ -431,6 +434,8 @@ func TestIneffectiveChangeIsNotInstalled(t *testing.T) {
 						healed := in.Heal(t.Context())
 						require.Equal(t, nemesis.ResultHealed, healed.Result)
 						require.Contains(t, healed.Breach, "but a majority agrees on a membership without it")
+						require.ErrorContains(t, healed.Membership.Check(), "membership is not linearizable")
+						require.Less(t, len(healed.Membership.Requests), 10, "polls are recorded once")
 					}
 					e.requireAsBefore(t, 5)
 				})

@@ -75,6 +75,7 @@ type adminSession struct {
 	broken       string    // describes an acknowledged change that did not take effect, if any
 	pendingUntil time.Time // until then, an unanswered command may take effect; zero if there was none
 	turns        turns.Queue
+	requests     *requestLog // nil unless the session changes the members
 }
 
 // with calls do with a temporary connection to the nodes.
@@ -128,6 +129,7 @@ func (o *adminSession) agreed(ctx context.Context) (agreed raft.Configuration, e
 	err = o.tryNodes(func(nodes operator, node string) error {
 		ctx, cancel := context.WithTimeout(ctx, nemesis.ProofTime)
 		defer cancel()
+		invoked := time.Now()
 		now, err := nodes.Members(ctx, node)
 		if err != nil {
 			return err
@@ -135,6 +137,7 @@ func (o *adminSession) agreed(ctx context.Context) (agreed raft.Configuration, e
 		if !now.Committed || now.Joint() || len(now.LearnersNext)+len(now.Promote) > 0 {
 			return errors.New("a membership change is in progress")
 		}
+		o.requests.listed(node, invoked, now.Configuration)
 		var with, against int
 		for _, voter := range now.Voters {
 			seen, err := nodes.Configuration(ctx, string(voter))
@@ -183,8 +186,7 @@ func (o *adminSession) change(ctx context.Context, changes []confchange.Change) 
 	done := func(c raft.Configuration) error { return checkApplied(c, changes) }
 	for {
 		err := o.tryNodes(func(nodes operator, node string) error {
-			_, err := nodes.Change(ctx, node, changes...)
-			return err
+			return o.send(ctx, nodes, adminCommand{node: node, changes: changes})
 		})
 		switch {
 		case err == nil:
@@ -214,6 +216,22 @@ func (o *adminSession) change(ctx context.Context, changes []confchange.Change) 
 			return agreed, failure
 		}
 	}
+}
+
+// An adminCommand is one admin client's membership command.
+type adminCommand struct {
+	node    string // the node to send it to first
+	alone   bool   // do not follow redirects to other nodes
+	changes []confchange.Change
+	client  int // as in membership.Request
+}
+
+// send sends a command, and records it. No membership command takes another way.
+func (o *adminSession) send(ctx context.Context, nodes operator, c adminCommand) error {
+	invoked := time.Now()
+	_, err := nodes.Change(ctx, c.node, c.changes...)
+	o.requests.changed(c.client, c.node, invoked, c.changes, err)
+	return err
 }
 
 // settle waits until no command is pending. It returns false if ctx was done first.

@@ -75,7 +75,7 @@ func resize(from, to int) nemesis.Fault {
 		Class:  nemesis.ClassOther, KeepsQuorum: true,
 		Uses: []nemesis.Ability{nemesis.RoomFor(func(int) int { return to }), nemesis.ToGrow, nemesis.ToStop},
 		Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-			r := &resized{memberFault: newMemberFault(s.Cluster, s.Leader), want: to}
+			r := &resized{memberFault: newMemberFault(s), want: to}
 			r.stops = true
 			agreed, err := r.do(ctx)
 			outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: r.targets}
@@ -142,7 +142,8 @@ func (r *resized) Heal(ctx context.Context) nemesis.Outcome {
 			agreed, err = r.do(ctx)
 		}
 	}
-	outcome := nemesis.Outcome{Result: nemesis.ResultHealed, Targets: r.targets, Breach: r.broken}
+	outcome := nemesis.Outcome{Result: nemesis.ResultHealed, Targets: r.targets, Breach: r.broken,
+		Membership: r.requests.soFar()}
 	if err == nil {
 		outcome.Members = recordOf(agreed)
 		err = r.caughtUp(ctx, r.before)

@@ -13,7 +13,7 @@ import (
 
 // BeginRemoval is [reconfig.BeginRemoval] for raftnode, which removes several nodes with one command.
 func BeginRemoval(ctx context.Context, s *nemesis.Scene) (reconfig.Removal, error) {
-	a, _, err := newVotersFault(ctx, s.Cluster, s.Leader)
+	a, _, err := newVotersFault(ctx, s)
 	if err != nil {
 		return nil, err
 	}

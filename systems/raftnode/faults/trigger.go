@@ -228,7 +228,7 @@ func (s *eventFault) cause(ctx context.Context, scene *nemesis.Scene, event stri
 	c, leader := scene.Cluster, scene.Leader
 	switch {
 	case joint(event):
-		a, _, err := newVotersFault(ctx, c, leader)
+		a, _, err := newVotersFault(ctx, scene)
 		if err != nil {
 			return nil, err
 		}

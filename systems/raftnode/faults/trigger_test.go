@@ -434,6 +434,7 @@ func TestAdminCommandsConflict(t *testing.T) {
 				j := healed.Joint
 				require.GreaterOrEqual(t, len(healed.Journal), j.Killed+j.Cut+j.Paused+j.Deposed)
 				requireProven(t, fault.Name, out, healed)
+				require.GreaterOrEqual(t, healed.Membership.Stats().OK, j.Done)
 				require.Equal(t, j.Orders, j.Done+j.Refused+j.Uncertain)
 				require.Greater(t, j.Done, 5)
 				require.Positive(t, j.Refused)

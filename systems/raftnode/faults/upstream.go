@@ -29,7 +29,7 @@ var switchUpstream = nemesis.Fault{
 	Proof: "each time, the peer reports a different upstream and catches up; after healing, the original membership is " +
 		"restored",
 	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-		a, _, err := newVotersFault(ctx, s.Cluster, s.Leader)
+		a, _, err := newVotersFault(ctx, s)
 		if err != nil {
 			return nil, nemesis.Skipped(err)
 		}

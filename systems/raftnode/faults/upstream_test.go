@@ -147,6 +147,9 @@ func requireProven(t *testing.T, name string, installed, healed nemesis.Outcome)
 		require.Equal(t, nemesis.ResultInstalled, a.Install.Result, a.Install.Reason)
 		require.Equal(t, nemesis.ResultHealed, a.Heal.Result, a.Heal.Reason)
 	}
+	if healed.Membership != nil {
+		require.NoError(t, healed.Membership.Check())
+	}
 	require.Empty(t, proof.Examine([]nemesis.Event{{ID: 1, Fault: name, Phase: nemesis.Install, Outcome: installed},
 		{ID: 1, Fault: name, Phase: nemesis.Heal, Outcome: healed}}, proof.Run{}))
 }

@@ -7,6 +7,7 @@ import (
 	"coup/cluster/kubernetes"
 	"coup/nemesis"
 	"coup/nemesis/catalogue"
+	"coup/nemesis/player"
 	"coup/systems"
 	"coup/systems/endpoints"
 )
@@ -56,7 +57,7 @@ func DescribeFaults(ctx context.Context, faults []nemesis.Fault, where []Environ
 			In: map[string]FaultSupport{},
 		}
 		info.Details, info.Needs, info.Proof, info.Systems = f.Details, f.Requirements(), f.Proof, f.WorksWith()
-		info.Steps = f.Steps
+		info.Steps = player.ExampleOf(f)
 		info.Takes, info.Default = f.Value.Meaning, f.Value.Now
 		for _, e := range where {
 			err := missing[e.Name]

@@ -81,7 +81,8 @@ func (s *Partition) Restore(ctx context.Context, links []cluster.Link) error {
 	if err := s.Network.Restore(ctx, links); err != nil {
 		return err
 	}
-	if s.Left = LinksWithout(s.Left, links); len(s.Left) == 0 {
+	s.Left = LinksWithout(s.Left, links)
+	if len(s.Left) == 0 {
 		s.entry.Undone(begun, Outcome{})
 		s.entry = nil
 	}

@@ -70,6 +70,11 @@ func addJournal(f *record.Fault, e nemesis.Event) {
 	whole := record.Fault{Name: f.Name}
 	addActions(&whole, e.JournalActions())
 	f.Journal = whole.Actions
+	for i := range f.Journal {
+		if a := &f.Journal[i]; a.Action == nemesis.Dismiss { // the node was no member, so that has tested nothing
+			a.Killed, a.Halted = nil, nil
+		}
+	}
 }
 
 // mayHitLeader reports whether an action may cause a failover. Failovers that follow each other at once can keep a

@@ -35,7 +35,7 @@ func countDisruptions(e record.Evidence, all []actions.Action, r checker.Report)
 	// A partition in stages, or one beside a pause, is not proven to sever its links throughout.
 	for _, f := range e.Faults {
 		if f.Attempt == record.Installed && f.Effect.Network == faultspec.NetworkPartitioned && len(f.Cut) > 0 &&
-			!f.Severs && f.Actions == nil && f.Parts == nil && !failsLeaders(f) {
+			!f.Severs && f.Actions == nil && f.Parts == nil && !hasOwnPartitions(f) {
 			d.Partitions++
 		}
 	}
@@ -82,5 +82,8 @@ func lastSeenLeading(observations []record.Observation, node string, begun, unti
 	return false
 }
 
-// failsLeaders reports whether the membership history of a fault has its kills, pauses and partitions.
-func failsLeaders(f record.Fault) bool { return f.Membership != nil && len(f.Membership.Failures) > 0 }
+// hasOwnPartitions reports whether the journal or the membership history of a fault has its partitions.
+func hasOwnPartitions(f record.Fault) bool {
+	return slices.ContainsFunc(f.Journal, func(a record.Fault) bool { return a.Severs }) ||
+		f.Membership != nil && len(f.Membership.Failures) > 0
+}

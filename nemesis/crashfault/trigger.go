@@ -110,7 +110,7 @@ func (r *crashInjection) provoke(ctx, waiting context.Context, t crashpoint.Trig
 
 // stop shuts a node down, and notes the result unless a hit has disturbed the shutdown.
 func (r *crashInjection) stop(ctx, waiting context.Context, node string) {
-	switch err := r.Cluster.(cluster.Stopper).Stop(ctx, node); {
+	switch err := r.EndProcess(ctx, nemesis.StopAction, node, r.Cluster.(cluster.Stopper).Stop); {
 	case waiting.Err() != nil:
 	case err == nil:
 		r.cleanShutdown = true

@@ -73,7 +73,8 @@ func (g *searching) measured(m Measurement) {
 		if len(g.attempts) > 1 { // the time of a search that keeps going does not begin again
 			begun = g.result.started
 		}
-		g.growth.until = begun.Add(min(o.Duration, max(o.EssentialsFrom, growingTime)))
+		live := o.Duration - g.Setup.ImagePlan().Reserved() // crash images need the CPUs
+		g.growth.until = begun.Add(min(live, max(o.EssentialsFrom, growingTime)))
 		g.growth.changed = g.result.started
 		g.grow(room)
 	} else if room.carries(first, first) > 0 {

@@ -93,7 +93,10 @@ func Of(e record.Evidence) (all []Action) {
 // holdsChange reports whether a fault with membership requests is more than those: a state that lasts between them.
 func holdsChange(f record.Fault) bool {
 	fault, known := catalogue.Find(f.Name)
-	return known && !fault.Races && !player.RecordsActions(fault)
+	if !known { // the step of a recipe
+		return f.Voters != nil
+	}
+	return !fault.Races && !player.RecordsActions(fault)
 }
 
 func whole(f record.Fault) Action {

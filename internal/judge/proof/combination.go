@@ -41,7 +41,8 @@ func (v *verifier) journaled(a nemesis.ScriptAction) {
 	done, undone := verifier{Event: a.Install, history: v.history}, verifier{Event: a.Heal, history: v.history}
 	done.install()
 	undone.linksRestored()
-	if len(a.Heal.Processes) > 0 {
+	// Another fault may have seen the process that a skipped attempt started.
+	if len(a.Heal.Processes) > 0 && a.Install.Start >= v.installed[v.ID].Start {
 		undone.alive(a.Install)
 	}
 	v.addFromAction(a, done, undone)

@@ -78,8 +78,8 @@ func (l *loop) recordLook(look record.Look) {
 func (l *loop) finalOptions() workload.FinalReadOptions {
 	nodes := l.writers.inUse(l.nodes, l.round.Nodes, l.timeline.Again)
 	leader, _ := l.monitor.leader()
-	return workload.FinalReadOptions{Seed: l.options.Seed, Nodes: nodes, Leader: leader, Concurrency: l.options.Concurrency,
-		Until: workload.Never, Alone: l.successes.before.Alone() && !l.hasReaders()}
+	return workload.FinalReadOptions{Seed: l.options.Seed, Nodes: nodes, Leader: leader,
+		Concurrency: l.options.Concurrency, Until: workload.Never, Alone: l.successes.before.Alone() && !l.hasReaders()}
 }
 
 // repeatReads repeats reads until all succeeded, and reports whether they did.

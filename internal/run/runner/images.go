@@ -100,6 +100,12 @@ func (r *running) hasImages() bool {
 	return can && r.images.recording != nil && len(r.images.recording.Traces()) > 0
 }
 
+// isRecording reports whether the recording, which must exist, still goes on.
+func (c *crashImages) isRecording() bool {
+	_, cause := c.recording.Stopped()
+	return cause == nil
+}
+
 // reservedTime returns the part of the duration that the search of the first start has taken, and that crash images
 // will take after the workload. A fixed schedule has planned its faults for the whole duration, so it reserves none.
 func (r *running) reservedTime(l *loop) (reserved time.Duration) {
@@ -110,7 +116,7 @@ func (r *running) reservedTime(l *loop) (reserved time.Duration) {
 	if l.timeline.Formed > 0 && o.Duration >= schedule.LongRun {
 		reserved = l.timeline.Formed - r.images.formed
 	}
-	if r.hasImages() {
+	if r.hasImages() && r.images.isRecording() {
 		reserved += r.images.Reserved()
 	}
 	return min(reserved, o.Duration/2)

@@ -80,15 +80,22 @@ func (l *loop) findRate() (stop func()) {
 	}})
 }
 
-// recordRate stores the rate that the warm-up has found, for the verdict and for replays.
-func (r *running) recordRate(rate float64) {
+// recordLoad stores what the warm-up has changed about the load, for the verdict and for replays.
+func (r *running) recordLoad(used Options) {
 	var stored Options
-	if rate == r.Options.Rate || json.Unmarshal(r.info.Options, &stored) != nil {
+	slower, smaller := used.Rate != r.Options.Rate, used.SmallColdValues != r.Options.SmallColdValues
+	if !slower && !smaller || json.Unmarshal(r.info.Options, &stored) != nil {
 		return
 	}
-	record.Warn(&r.info.Scope, fmt.Sprintf("The cluster did not sustain %.0f operations a second, so coup sent %.0f. "+
-		"To choose the load, set --rate.", r.Options.Rate, rate))
-	stored.Rate, stored.FindsRate = rate, false
+	if slower {
+		record.Warn(&r.info.Scope, fmt.Sprintf("The cluster did not sustain %.0f operations a second, so coup sent %.0f. "+
+			"To choose the load, set --rate.", r.Options.Rate, used.Rate))
+		stored.Rate, stored.FindsRate = used.Rate, false
+	}
+	if smaller {
+		record.Warn(&r.info.Scope, "The run had less than one CPU, so coup kept the snapshots small.")
+		stored.SmallColdValues = true
+	}
 	if options, err := json.Marshal(stored); err == nil {
 		r.info.Options = options
 	}

@@ -182,7 +182,7 @@ func (r *running) closeLoop(l *loop) {
 	}
 	l.handleExits(nil) // exits since the latest round
 	r.note(l)
-	r.recordRate(l.options.Rate)
+	r.recordLoad(l.options)
 	record.Warn(&r.info.Scope, l.relief.warnings()...)
 	r.info.SetupError = l.setupError
 	r.noteSupervised()

@@ -1,12 +1,15 @@
 package faults
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"coup/cluster"
+	"coup/history/membership"
 	"coup/nemesis"
 	"coup/nemesis/reconfig"
 	"coup/raftnode/raft"
@@ -74,10 +77,25 @@ func unlessRefused(ctx context.Context, in nemesis.Installed, outcome nemesis.Ou
 		return outcome.Unless(err)
 	}
 	outcome.Result, outcome.Reason = nemesis.ResultSkipped, err.Error()
-	if undone := in.Heal(ctx); undone.Result != nemesis.ResultHealed {
+	undone := in.Heal(ctx)
+	if undone.Result != nemesis.ResultHealed {
 		outcome.Result, outcome.Reason = nemesis.ResultIndeterminate, err.Error()+"; "+undone.Reason
+		return outcome
 	}
-	return outcome
+	return withViolation(outcome, undone)
+}
+
+// withViolation adds what a fault has found while it was undone to the outcome that skips it. A refused change may have
+// taken effect.
+func withViolation(skipped, undone nemesis.Outcome) nemesis.Outcome {
+	skipped.Breach = cmp.Or(skipped.Breach, undone.Breach)
+	if undone.Membership == nil {
+		return skipped
+	}
+	if violation, found := errors.AsType[*membership.Violation](undone.Membership.Check()); found {
+		skipped.Breach = cmp.Or(skipped.Breach, violation.Error())
+	}
+	return skipped
 }
 
 // needs returns the resources to claim. A removed or demoted raftnode keeps running, so other faults may still kill or
@@ -118,9 +136,12 @@ func newVotersFault(ctx context.Context, s *nemesis.Scene) (a *memberFault, lead
 	a = newMemberFault(s)
 	ctx, cancel := context.WithTimeout(ctx, nemesis.ProofTime)
 	defer cancel()
-	if _, err := a.until(ctx, a.checkRestored); err != nil {
+	agreed, err := a.until(ctx, a.checkRestored)
+	if err != nil {
 		return nil, "", fmt.Errorf("the members are not the expected ones: %w", err)
 	}
+	a.requests = newRequestLog(s) // earlier listings may show the changes of another fault
+	a.requests.listed(a.leader, time.Now(), agreed)
 	return a, a.leader, nil // confirmed by a quorum, so it may differ from the scene's
 }
 

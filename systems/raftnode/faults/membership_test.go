@@ -34,7 +34,7 @@ type memberCluster struct {
 	away     []string
 	wipes    []string
 	orders   int
-	executor []string    // how to treat the next commands ("" is normal): refused, lies, loses, drops, late, busy
+	executor []string    // how to treat the next commands ("" is normal): refused, denies, lies, loses, drops, late, busy
 	pending  func()      // a command that will be carried out later; nil for none
 	deaf     bool        // only the leader knows the leader's configuration
 	mute     time.Time   // no node reports its status until then
@@ -296,6 +296,9 @@ func (e *memberCluster) Change(_ context.Context, node string, changes ...confch
 	if err := e.enter(changes); err != nil {
 		return api.ChangeAnswer{}, &client.Error{Type: api.ChangeRefused, Message: err.Error(), Definite: true, Node: node}
 	}
+	if how == "denies" {
+		return api.ChangeAnswer{}, &client.Error{Type: api.ChangeRefused, Definite: true, Node: node}
+	}
 	if how == "loses" {
 		return api.ChangeAnswer{}, lost
 	}
@@ -435,13 +438,24 @@ func TestIneffectiveChangeIsNotInstalled(t *testing.T) {
 						require.Equal(t, nemesis.ResultHealed, healed.Result)
 						require.Contains(t, healed.Breach, "but a majority agrees on a membership without it")
 						require.ErrorContains(t, healed.Membership.Check(), "membership is not linearizable")
-						require.Less(t, len(healed.Membership.Requests), 10, "polls are recorded once")
+						require.Less(t, len(healed.Membership.Requests), 10, "not every poll is recorded")
 					}
 					e.requireAsBefore(t, 5)
 				})
 			})
 		}
 	}
+}
+
+// Catches a fault that undoes a refused change, and is skipped as if nothing had happened.
+func TestARefusedChangeThatTakesEffectIsABreach(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := elect(t, 5, "denies", "")
+		_, out := named("shrink").Install(t.Context(), e, leaders{"n2"}, random(1))
+		require.Equal(t, nemesis.ResultSkipped, out.Result, out.Reason)
+		require.Contains(t, out.Breach, "membership is not linearizable")
+		e.requireAsBefore(t, 5)
+	})
 }
 
 // Catches a SIGTERM to a process that cannot handle it yet.

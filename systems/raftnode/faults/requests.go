@@ -62,7 +62,8 @@ func (l *requestLog) changed(client int, node string, invoked time.Time, changes
 	l.add(invoked, parts...)
 }
 
-// add appends the parts of a request that has just returned, unless it only repeats the previous one.
+// add appends the parts of a request that has just returned. Of a series of equal polls or retries, it keeps only the
+// first and the last.
 func (l *requestLog) add(invoked time.Time, parts ...membership.Request) {
 	returned := time.Since(l.origin)
 	l.mu.Lock()
@@ -77,8 +78,9 @@ func (l *requestLog) add(invoked time.Time, parts ...membership.Request) {
 		return
 	}
 	earlier := l.history.Requests
-	if slices.EqualFunc(earlier[max(0, len(earlier)-len(parts)):], parts, isRepetition) {
-		return
+	from := len(earlier) - 2*len(parts)
+	if from >= 0 && slices.EqualFunc(earlier[from:], slices.Repeat(parts, 2), repeats) {
+		l.history.Requests = earlier[:from+len(parts)]
 	}
 	for _, r := range parts {
 		r.Invoke, r.Return = invoked.Sub(l.origin), returned
@@ -86,9 +88,8 @@ func (l *requestLog) add(invoked time.Time, parts ...membership.Request) {
 	}
 }
 
-// isRepetition reports whether a request tells the checker nothing after the one before it. Polls and retries would
-// otherwise fill the record.
-func isRepetition(a, b membership.Request) bool {
+// repeats reports whether two requests are equal listings, or refusals of the same change.
+func repeats(a, b membership.Request) bool {
 	if a.Listed != nil && b.Listed != nil {
 		return a.Listed.Equal(*b.Listed)
 	}
@@ -100,7 +101,8 @@ func isRepetition(a, b membership.Request) bool {
 func (l *requestLog) soFar() *membership.History {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.history == nil || !slices.ContainsFunc(l.history.Requests, func(r membership.Request) bool { return r.Op.Changes() }) {
+	isChange := func(r membership.Request) bool { return r.Op.Changes() }
+	if l.history == nil || !slices.ContainsFunc(l.history.Requests, isChange) {
 		return nil
 	}
 	h := *l.history

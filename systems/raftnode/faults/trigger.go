@@ -269,13 +269,14 @@ func (s *eventFault) cause(ctx context.Context, scene *nemesis.Scene, event stri
 
 // abandon undoes the preparations for a fault that was not injected, and reports it as skipped.
 func (s *eventFault) abandon(ctx context.Context, why error) (nemesis.Installed, nemesis.Outcome) {
-	if undone := s.Heal(ctx); undone.Result != nemesis.ResultHealed {
+	undone := s.Heal(ctx)
+	if undone.Result != nemesis.ResultHealed {
 		return s, nemesis.Outcome{Result: nemesis.ResultIndeterminate, Reason: why.Error() + "; " + undone.Reason}
 	}
 	if s.failed != nil {
 		why = fmt.Errorf("%w: %w", why, s.failed)
 	}
-	return nil, nemesis.Skipped(why)
+	return nil, withViolation(nemesis.Skipped(why), undone)
 }
 
 // startTime is how long a node that has just been restarted may take to listen.

@@ -12,8 +12,8 @@ import (
 	"coup/workload"
 )
 
-// run is the middle of [running.run], for callers that start the nodes and check the record by themselves: a [Trial]
-// and a [Session]. It leaves its findings in the loop's fields.
+// run lists the phases of a cluster that has been started, for a run, a [Trial] and each window of a [Session]. It
+// leaves its findings in the loop's fields.
 func (l *loop) run() {
 	if l.firstStart() {
 		load := l.warmUp()

@@ -25,7 +25,7 @@ import (
 )
 
 // run is one run, from the start of the nodes to the verdict. It is the same for real and simulated nodes. The plan is
-// already in the Setup.
+// already in the Setup, and [loop.run] has the phases in which the nodes serve.
 //
 // A phase that fails records why, so every path ends in check.
 func (r *running) run(ctx, killCtx context.Context, render Renderer) (Conclusion, error) {
@@ -33,15 +33,7 @@ func (r *running) run(ctx, killCtx context.Context, render Renderer) (Conclusion
 	if l == nil {
 		return r.check(killCtx, render)
 	}
-	if l.firstStart() {
-		load := l.warmUp()
-		l.faults(load)
-		if l.heal() && l.catchUp(load) {
-			l.finalWork(load)
-			l.finalReads(load)
-		}
-	}
-	l.end()
+	l.run()
 	r.closeLoop(l)
 	r.crashImages(ctx)
 	return r.check(killCtx, render)

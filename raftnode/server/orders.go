@@ -159,7 +159,11 @@ func (s *Server) truncate(_ http.ResponseWriter, r *http.Request) (any, *api.Err
 		to = r.Status().Snapshot
 		return r.Truncate()
 	}, func(st replica.Status) (bool, error) { return st.First > to, nil })
-	return s.endOrder("truncate", err, api.SnapshotAnswer{Index: st.Snapshot, First: st.First, Term: st.Term, Node: st.ID})
+	answer := api.SnapshotAnswer{First: st.First, Term: st.Term, Node: st.ID}
+	if err == nil {
+		answer.Index = to // a newer snapshot may have followed the truncation
+	}
+	return s.endOrder("truncate", err, answer)
 }
 
 // order calls begin on the loop's goroutine, and then polls the replica's status until over reports that the operation

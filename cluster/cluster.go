@@ -35,6 +35,8 @@ type Node struct {
 	// even if it is the first node and its disk is empty. Wiped does not show that: a repeated first start
 	// increments it too.
 	Joins bool
+	// ReadOnly is set, only in membership requests, for a node that ReadOnlyStarter.AddReadOnly has started.
+	ReadOnly bool `json:"-"`
 	// Name is what the node is called outside coup, such as the name of its pod. It is empty if it has no other name.
 	Name string
 }

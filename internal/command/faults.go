@@ -73,8 +73,10 @@ faults. Given a recipe, list its steps.
 			}
 			t := a.terminal(os.Stdout)
 			t.Out = cmd.OutOrStdout()
-			if recipe, found := namedRecipe(names); found && !asJSON {
-				printRecipe(t, recipe)
+			if recipe, found := namedRecipe(names); found && asJSON {
+				return rundir.EncodeJSON(t.Out, []testbed.FaultInfo{describeRecipe(recipe)})
+			} else if found {
+				printSummary(t, describeRecipe(recipe))
 				return nil
 			}
 			if nodes < 1 || nodes > 25 {
@@ -223,8 +225,15 @@ func printField(t *terminal.Terminal, name, text string) {
 	}
 }
 
-func printSteps(t *terminal.Terminal, steps []string) {
-	for i, step := range steps {
+// printSummary prints what a fault does, and its steps.
+func printSummary(t *terminal.Terminal, f testbed.FaultInfo) {
+	name := f.Name
+	if f.Default != "" {
+		name += "=" + f.Default
+	}
+	t.Printf("%s  %s\n", t.Paint(terminal.Bold, name), t.Hanging(f.Does, len(name)+2))
+	printField(t, "details", f.Details)
+	for i, step := range f.Steps {
 		printField(t, []string{"steps", ""}[min(i, 1)], step)
 	}
 }
@@ -232,13 +241,7 @@ func printSteps(t *terminal.Terminal, steps []string) {
 // printFault prints the full description of a fault.
 func printFault(t *terminal.Terminal, f testbed.FaultInfo, where []testbed.Environment) {
 	line := func(name, text string) { printField(t, name, text) }
-	name := f.Name
-	if f.Default != "" {
-		name += "=" + f.Default
-	}
-	t.Printf("%s  %s\n", t.Paint(terminal.Bold, name), t.Hanging(f.Does, len(name)+2))
-	line("details", f.Details)
-	printSteps(t, f.Steps)
+	printSummary(t, f)
 	if !f.KeepsQuorum {
 		line("quorum", "may be lost, so operations are allowed to fail during this fault")
 	}

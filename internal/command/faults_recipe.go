@@ -3,7 +3,7 @@ package command
 import (
 	"fmt"
 
-	"coup/internal/command/terminal"
+	"coup/internal/command/testbed"
 	"coup/internal/format"
 	"coup/nemesis"
 	"coup/nemesis/catalogue"
@@ -19,10 +19,9 @@ func namedRecipe(names []string) (r nemesis.Recipe, found bool) {
 	return r, err == nil && !isFault
 }
 
-// printRecipe prints the faults of a recipe in their order.
-func printRecipe(t *terminal.Terminal, r nemesis.Recipe) {
-	t.Printf("%s  %s\n", t.Paint(terminal.Bold, r.Name), t.Hanging(r.Summary, len(r.Name)+2))
-	printField(t, "details", fmt.Sprintf("A recipe for --recipe, which starts with %s. Each step lasts %v, and the next "+
-		"follows %v after it is healed.", format.Of(r.Nodes, "node"), r.Hold, r.Rest))
-	printSteps(t, nemesis.Names(r.Steps))
+// describeRecipe describes a recipe like a fault, whose steps are the recipe's faults in their order.
+func describeRecipe(r nemesis.Recipe) testbed.FaultInfo {
+	return testbed.FaultInfo{Name: r.Name, Does: r.Summary, Steps: nemesis.Names(r.Steps),
+		Details: fmt.Sprintf("A recipe for --recipe, which starts with %s. Each step lasts %v, and the next follows %v "+
+			"after it is healed.", format.Of(r.Nodes, "node"), r.Hold, r.Rest)}
 }

@@ -12,6 +12,7 @@ import (
 	"coup/nemesis/maintenance"
 	"coup/nemesis/player"
 	"coup/nemesis/primitive"
+	"coup/nemesis/script"
 )
 
 // This file has the faults of a maintenance operation. In their scripts, $op stands for its name.
@@ -44,9 +45,9 @@ func scenarioFault(m *maintenance.Operation, s nemesis.Scenario) (f nemesis.Faul
 	run, restarts := "run "+m.Name+" on one node", " during or just after it; it restarts later"
 	switch s {
 	case nemesis.UnderLoad:
-		f = nemesis.Fault{Class: nemesis.ClassOperator, Evidence: []nemesis.Evidence{nemesis.OfMaintenance},
-			KeepsQuorum: true, Do: m.UnderLoad, Effect: nemesis.Effect{Quorum: faultspec.QuorumKept},
-			Summary: "run " + m.Name + " repeatedly while clients work, also twice at once"}
+		f = underLoad(m, nemesis.Fault{Class: nemesis.ClassOperator, Evidence: []nemesis.Evidence{nemesis.OfMaintenance},
+			KeepsQuorum: true, Effect: nemesis.Effect{Quorum: faultspec.QuorumKept},
+			Summary: "run " + m.Name + " repeatedly while clients work, also twice at once"})
 	case nemesis.WithKill:
 		f = interrupting(m, s, primitive.Killing.Fault)
 		f.Summary, f.KeepsQuorum = run+", and kill that node"+restarts, true
@@ -94,8 +95,72 @@ func performing(m *maintenance.Operation, s nemesis.Scenario, sc player.Scripted
 	}
 	f.Name = s.Of(m.Name)
 	sc.Inject = strings.ReplaceAll(sc.Inject, "$op", m.Name)
+	sc.Held = strings.ReplaceAll(sc.Held, "$op", m.Name)
 	sc.Healing = strings.ReplaceAll(sc.Healing, "$op", m.Name)
 	return sc.On(f)
+}
+
+// The parts of the script that calls an operation under load.
+const (
+	firstCall = "call $op on any as called; choose any as second"
+	oneCall   = "call $op on called"
+	twoCalls  = "begin $op on second; call $op on called"
+)
+
+// underLoad fills in f as a fault that alternates between two calls at once and a single one.
+func underLoad(m *maintenance.Operation, f nemesis.Fault) nemesis.Fault {
+	rest := fmt.Sprint("wait ", maintenance.CallInterval)
+	typical := player.Scripted{Inject: firstCall, Held: strings.Join([]string{rest, twoCalls, rest, oneCall}, "; ")}
+	f = performing(m, nemesis.UnderLoad, typical, f)
+	f.Do = func(ctx context.Context, scene *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
+		r := m.Prepare(ctx, scene)
+		calls := &loadCalls{Caller: r, rest: rest}
+		sc := player.Scripted{Inject: firstCall, Caller: r, More: calls.next, Targets: "called",
+			Cast: map[string][]string{"called": r.Order()[:1]}}
+		sc.Own.Primitives = map[script.Form]player.Primitive{script.Choose: calls.chooseSecond}
+		sc.Own.Evidence = func(o *nemesis.Outcome) {
+			o.Targets = slices.Compact(slices.Sorted(slices.Values(slices.Concat(o.Targets, calls.second))))
+		}
+		active, outcome := performing(m, nemesis.UnderLoad, sc, f).Do(ctx, scene)
+		return r.Confirming(active, outcome, func() time.Time { return calls.last })
+	}
+	return f
+}
+
+// loadCalls generates the steps of that fault.
+type loadCalls struct {
+	*maintenance.Caller
+	rest   string
+	second []string  // the node of the second call
+	rested bool      // the previous step was rest
+	called bool      // the previous steps were calls
+	turn   int       // how often they were
+	last   time.Time // when the latest call ended
+}
+
+// chooseSecond selects a second node with the operation's role, or else the first again.
+func (c *loadCalls) chooseSecond(ctx context.Context, step *player.Step) error {
+	c.second = c.Second(ctx)
+	c.called = true
+	step.Nodes = c.second
+	return nil
+}
+
+func (c *loadCalls) next(context.Context) ([]script.Step, error) {
+	if c.called {
+		c.last = time.Now()
+	}
+	// Without a write, further calls could turn short interruptions into an outage, or excuse a real one.
+	changed, known := c.Written(c.last)
+	c.called = c.rested && (changed || !known)
+	c.rested = !c.called
+	text := c.rest
+	if c.called {
+		c.turn++
+		text = []string{oneCall, twoCalls}[c.turn%2]
+	}
+	naming := strings.NewReplacer("$op", c.Name)
+	return script.MustContinue(naming.Replace(firstCall), naming.Replace(text)), nil
 }
 
 // An interruption describes a script that crashes or pauses nodes during a call, or just after it. An operation may

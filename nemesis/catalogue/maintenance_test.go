@@ -17,9 +17,11 @@ import (
 	"coup/history"
 	"coup/internal/judge/proof"
 	"coup/internal/testing/fakecluster"
+	"coup/internal/testing/faulttest"
 	"coup/nemesis"
 	"coup/nemesis/catalogue"
 	"coup/nemesis/maintenance"
+	"coup/nemesis/script"
 )
 
 // callTime is how long a call of a compactor takes.
@@ -29,6 +31,7 @@ const callTime = 100 * time.Millisecond
 type compactor struct {
 	*fakecluster.Cluster
 	began   time.Time
+	turns   int                    // how often the active fault acts
 	refuses func(node string) bool // may be nil
 
 	mu   sync.Mutex
@@ -85,6 +88,10 @@ func (c *compactor) inject(t *testing.T, s nemesis.Scenario, on string, seed uin
 	install.Outcome, install.End = installed, c.Elapsed()
 	require.Equal(t, nemesis.ResultInstalled, install.Result, install.Reason)
 	require.False(t, c.idle, "the clients are still stopped")
+	for range c.turns {
+		time.Sleep(active.(nemesis.Periodic).Rest())
+		active.(nemesis.Periodic).Act(t.Context())
+	}
 	time.Sleep(time.Second)
 	heal = nemesis.Event{ID: 1, Fault: fault.Name, Phase: nemesis.Heal, Start: c.Elapsed()}
 	heal.Outcome = active.Heal(t.Context())
@@ -179,4 +186,48 @@ func TestCallsAccompanyAnElection(t *testing.T) {
 		require.Greater(t, len(heal.Maintenance), 4)
 		require.LessOrEqual(t, heal.Maintenance[len(heal.Maintenance)-1].Start, heal.Start)
 	})
+}
+
+func TestCallsUnderLoadAlternateBetweenTwoAndOne(t *testing.T) {
+	for on, nodes := range map[string]int{"": 2, nemesis.RoleLeader: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &compactor{turns: 4}
+			install, heal := c.inject(t, nemesis.UnderLoad, on, 1)
+			require.Empty(t, heal.Untested)
+			require.Len(t, install.Targets, nodes)
+			require.Len(t, heal.Maintenance, 2+1+2+1)
+			require.Equal(t, heal.Maintenance[0].Start, heal.Maintenance[1].Start)
+			require.Greater(t, heal.Maintenance[2].Start, heal.Maintenance[1].End)
+			for _, call := range heal.Maintenance {
+				require.Contains(t, install.Targets, call.Node)
+			}
+		})
+	}
+}
+
+// idleCompactor is a view whose clients change nothing.
+type idleCompactor struct{ *compactor }
+
+func (idleCompactor) Service(time.Time) (nemesis.Service, bool) {
+	return nemesis.Service{Tried: true}, true
+}
+
+func TestCallsUnderLoadWaitForAWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &compactor{Cluster: fakecluster.New(3), began: time.Now()}
+		fault := catalogue.MaintenanceFaults(maintenance.Operation{Name: "compact", F: "compact"})[0]
+		active, _ := fault.Do(t.Context(), &nemesis.Scene{Cluster: c, View: idleCompactor{c}, Leader: "n1",
+			Rand: faulttest.Rand(1)})
+		faulttest.Play(t, active, 4)
+		require.Empty(t, active.Heal(t.Context()).Maintenance)
+	})
+}
+
+func TestEveryMaintenanceFaultShowsAValidScript(t *testing.T) {
+	for _, f := range catalogue.MaintenanceFaults(maintenance.Operation{Name: "compact", F: "compact"}) {
+		text := strings.Join(f.Steps, "\n")
+		_, err := script.Parse(text)
+		require.NoError(t, err, f.Name)
+		require.Contains(t, text, "compact", f.Name)
+	}
 }

@@ -163,7 +163,7 @@ func varyRemoval(ctx context.Context, s *nemesis.Scene, sc *player.Scripted) (er
 		sc.Event = "$victim was removed"
 	}
 	if err = reconfig.ClaimRemoval(s, sc.Cast["victim"][0]); err == nil {
-		sc.Removal, err = reconfig.BeginRemoval(ctx, s)
+		sc.Removal, err = reconfig.Hold(ctx, s)
 	}
 	return err
 }

@@ -39,7 +39,7 @@ func expelling(pick victimPicker) player.Variation {
 		}
 		sc.Cast = map[string][]string{"victim": {victim}}
 		if err = reconfig.ClaimRemoval(s, victim); err == nil {
-			sc.Removal, err = reconfig.BeginRemoval(ctx, s)
+			sc.Removal, err = reconfig.Hold(ctx, s)
 		}
 		return err
 	}

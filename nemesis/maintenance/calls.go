@@ -103,6 +103,15 @@ func (r *Caller) choose(ctx context.Context, n int) (nodes []string) {
 	return nodes[:min(n, len(nodes))]
 }
 
+// Second returns the second node that has the operation's role, or the first if no other has.
+func (r *Caller) Second(ctx context.Context) []string {
+	nodes := r.choose(ctx, 2)
+	if len(nodes) == 0 {
+		return r.Order()[:1]
+	}
+	return nodes[len(nodes)-1:]
+}
+
 func (r *Caller) now() time.Duration {
 	if clock, ok := r.scene.View.(nemesis.RunClock); ok {
 		return clock.Elapsed()

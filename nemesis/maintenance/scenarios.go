@@ -3,6 +3,7 @@ package maintenance
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"coup/cluster/crashpoint"
 	"coup/nemesis"
 	"coup/nemesis/crashfault"
+	"coup/nemesis/script"
 )
 
 // This file has the scenarios that adapt to the operation while they run. Package catalogue has the scripted ones.
@@ -27,54 +29,36 @@ func StrategyOf(s nemesis.Scenario) string {
 	return Group
 }
 
-// UnderLoad injects the scenario of that name. It alternates between one call and two at once.
-func (m *Operation) UnderLoad(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-	r := m.Prepare(ctx, s)
-	nodes, _, err := r.Complete(ctx, 1)
-	if err != nil {
-		return r.giveUp(nodes, "")
-	}
-	if m.On != nemesis.RoleLeader {
-		nodes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(nodes, r.choose(ctx, 2)))))
-	}
-	f, last := nemesis.Compose(s.Cluster), time.Now()
-	written := func() (changed, known bool) { // since the last call
-		clients, watches := s.View.(nemesis.ClientWatcher)
-		if !watches {
-			return false, false
-		}
-		service, known := clients.Service(last)
-		return service.Changed, known
-	}
-	f.Rests, f.Step = nemesis.Regularly(CallInterval), func(ctx context.Context) error {
-		if changed, known := written(); known && !changed {
-			return nil // further calls could turn short interruptions into an outage, or excuse a real one
-		}
-		at := slices.Repeat(r.choose(ctx, 2), 2)
-		_ = nemesis.Executor{Cluster: s.Cluster}.Each(at[:min(len(at), 1+f.Turn%2)],
-			r.callUndisturbed) // the errors are recorded
-		last = time.Now()
-		return nil
-	}
-	active, outcome := r.active(f, nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: nodes})
-	active.beforeHealing = func(ctx context.Context) { // no later fault may confirm the effect
-		if !r.known().proof.found || !nemesis.Pause(ctx, CallInterval-time.Since(last)) {
+// Written reports whether clients may have changed something since a time, and whether coup can tell.
+func (r *Caller) Written(since time.Time) (changed, known bool) {
+	service, known := r.scene.Service(since)
+	return service.Changed, known
+}
+
+// Confirming is like [Caller.Interrupted] for calls that no fault accompanies. Before the healing, it confirms that the
+// operation still has an effect, because no later fault may do so. last returns when the latest call ended.
+func (r *Caller) Confirming(calls nemesis.Installed, o nemesis.Outcome,
+	last func() time.Time) (nemesis.Installed, nemesis.Outcome) {
+	active, o := r.active(calls, o)
+	active.beforeHealing = func(ctx context.Context) {
+		if calls == nil || !r.known().proof.found || !nemesis.Pause(ctx, CallInterval-time.Since(last())) {
 			return
 		}
-		if changed, known := written(); changed || !known {
+		if changed, known := r.Written(last()); changed || !known {
 			r.confirmEffect(ctx, changed)
 		}
 	}
-	return active, outcome
+	return active, o
 }
 
 // During returns a reconfiguration, with calls on all nodes while that is injected and active.
 func (m *Operation) During(reconfiguration nemesis.Fault) nemesis.Fault {
 	f := reconfiguration
-	f.Steps = nil // they lack the calls
+	const rest = 4 * CallInterval // a change needs the same leader for a while
+	f.Steps = slices.Concat([]string{fmt.Sprintf("run %s on all every %v", m.Name, rest)}, f.Steps,
+		[]string{string(script.StopMaintenance)})
 	f.Do = func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		r := m.Prepare(ctx, s)
-		const rest = 4 * CallInterval // a change needs the same leader for a while
 		stop := r.Repeat(func() []string { return nemesis.IDs(s.Cluster) }, rest)
 		active, outcome := r.Beside(reconfiguration.Do(ctx, s))
 		active.(*maintained).beforeHealing = func(context.Context) { stop() }
@@ -83,9 +67,14 @@ func (m *Operation) During(reconfiguration nemesis.Fault) nemesis.Fault {
 	return f
 }
 
-// Triggering returns a fault at crash points whose only trigger is the operation. action is "kill" or "stall".
+// Triggering returns a fault at crash points whose only trigger is the operation. action is "kill" or "stall". Its
+// steps come closest to what it does: unlike them, it chooses the point by the coverage of that operation.
 func (m *Operation) Triggering(action string) nemesis.Fault {
-	return crashfault.TriggeredBy(crashpoint.Trigger(Group+" "+m.Name), action, m.atCrashPoint)
+	f := crashfault.TriggeredBy(crashpoint.Trigger(Group+" "+m.Name), action, m.atCrashPoint)
+	arming := map[string]string{"kill": "crash called at rare", "stall": "stall called at rare for 2s"}[action]
+	f.Steps = []string{"call " + m.Name + " on any as called", arming, "begin " + m.Name + " on called",
+		"wait until called is hit"}
+	return f
 }
 
 // atCrashPoint learns the operation's crash points from an undisturbed call, and lets the driver hit one in the next.

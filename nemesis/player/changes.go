@@ -141,7 +141,7 @@ func (p *player) list(ctx context.Context, node string) bool {
 // noteListing proves the changes that a listing shows.
 func (p *player) noteListing(listed membership.Config) {
 	m := &p.members
-	p.noteViolation(m.driver)
+	p.noteViolation(m.driver.Violation())
 	m.listed = listed
 	for _, c := range m.changes {
 		if c.action.Install.Result == nemesis.ResultIndeterminate && c.ShownBy(listed) {

@@ -62,6 +62,8 @@ type player struct {
 	// waits, which ask the nodes themselves, because the moment after an election matters.
 	builtIn bool
 	auditor Auditor // may be nil
+	// primitives holds those with which a built-in fault takes some steps itself.
+	primitives map[script.Form]Primitive
 
 	rest    func(time.Duration) // lets time pass
 	resume  func() (time.Duration, bool)
@@ -194,9 +196,7 @@ func (p *player) play(ctx context.Context) {
 		p.openDriver(ctx, p.leader)
 	}
 	if p.script.Has(script.Expel) { // the first nodes that it expels may be dead by then
-		if driver, err := reconfig.BeginRemoval(ctx, p.scene); err == nil {
-			p.removal.driver = driver
-		}
+		p.removal.driver, _ = reconfig.Hold(ctx, p.scene) // without a driver, that step is impossible
 	}
 	p.began = p.now()
 	p.unfinished = ""
@@ -271,6 +271,9 @@ func (p *player) take(ctx context.Context, index int) (err error) {
 		if err := p.awaitNewNodes(ctx, s); err != nil {
 			return err
 		}
+	}
+	if own := p.primitives[s.Form]; own != nil {
+		return p.takeOwn(ctx, own, s)
 	}
 	err = handler.take(p, ctx, s)
 	// A wait that has given up has still taken its time, and a preparation may have failed halfway. A crash point counts

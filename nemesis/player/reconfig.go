@@ -34,10 +34,7 @@ func (r *racePlayer) Take(ctx context.Context, step script.Step) (proceed bool, 
 }
 
 // Proven implements reconfig.Player.
-func (r *racePlayer) Proven() error {
-	r.player.proofs.Wait()
-	return r.player.failure
-}
+func (r *racePlayer) Proven() error { return r.player.proven() }
 
 // Heal implements reconfig.Player. Further races may follow, so the actions end now instead of with the fault.
 func (r *racePlayer) Heal(ctx context.Context) nemesis.Outcome {

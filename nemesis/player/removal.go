@@ -29,8 +29,8 @@ var errSeveral = errors.New("only a node that is expelled alone may lose its dat
 
 // playerRemoval holds the nodes that a script has expelled.
 type playerRemoval struct {
-	driver   reconfig.Removal // nil if the script expels none, or if not all nodes were voters when it began
-	used     bool             // the driver has been asked to expel some
+	driver   *reconfig.Held // nil if the script expels none, or if not all nodes were voters when it began
+	used     bool           // the driver has been asked to expel some
 	expelled map[string]*expelledNode
 	actions  []*nemesis.ScriptAction // that last until those nodes are readmitted
 	copies   map[string]*primitive.DiskCopy
@@ -151,7 +151,7 @@ func (p *player) expel(ctx context.Context, s selected) error {
 	r.used = true
 	dead := p.where(nodes, func(process *playerProcess) bool { return process.crashed })
 	members, err := r.driver.Expel(ctx, nodes, dead)
-	p.noteViolation(r.driver)
+	p.noteViolation(r.driver.Violation())
 	for i, a := range actions {
 		p.prove(a, nemesis.Outcome{Members: members}, err)
 		if err == nil {
@@ -161,13 +161,11 @@ func (p *player) expel(ctx context.Context, s selected) error {
 	return err
 }
 
-// noteViolation keeps the violation that a driver has found in its requests, if it checks them.
-func (p *player) noteViolation(driver any) {
-	if checking, checks := driver.(interface{ Violation() error }); checks {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.violation = cmp.Or(checking.Violation(), p.violation)
-	}
+// noteViolation keeps the violation that a driver has found in its requests, if there is one.
+func (p *player) noteViolation(violation error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.violation = cmp.Or(violation, p.violation)
 }
 
 // checkDispensable returns an error unless a node has crashed, and is proven not to be a member.
@@ -338,7 +336,7 @@ func (p *player) restoreExpelled(ctx context.Context) error {
 		}
 	}
 	r.restored = r.driver.Heal(ctx)
-	p.noteViolation(r.driver)
+	p.noteViolation(r.driver.Violation())
 	if r.restored.Result != nemesis.ResultHealed {
 		return errors.New(r.restored.Reason)
 	}
@@ -399,7 +397,6 @@ func (p *player) healRemoval(ctx context.Context, o nemesis.Outcome) nemesis.Out
 	}
 	o.Membership = cmp.Or(o.Membership, r.restored.Membership)
 	o.DroppedChanges = r.restored.DroppedChanges
-	o.Breach = cmp.Or(o.Breach, r.restored.Breach)
 	o.Damage = r.damage
 	return o
 }

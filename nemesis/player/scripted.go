@@ -41,9 +41,10 @@ type Scripted struct {
 	Traps []cluster.Trap      // for the step hold
 	First []script.Step       // generated steps that precede those of inject
 	// Removal expels nodes for the steps.
-	Removal reconfig.Removal
+	Removal *reconfig.Held
 	// Caller makes the calls of the steps that perform maintenance. The fault must record them.
 	Caller *maintenance.Caller
+	Own    Own
 	// More, if not nil, generates further steps whenever those of held have run out. An error ends the steps.
 	More func(ctx context.Context) ([]script.Step, error)
 }
@@ -99,22 +100,20 @@ func (sc Scripted) install(ctx context.Context, s *nemesis.Scene, name string) (
 	f.player.network.aim = sc.Traps
 	f.player.maintenance.shared = sc.Caller
 	f.player.removal.driver = sc.Removal
+	f.player.primitives = sc.Own.Primitives
 	defer context.AfterFunc(ctx, f.player.stop)()
-	complete, err := f.takeAll(ctx, append(sc.First, parts[0]...))
+	complete, err := f.inject(ctx, append(sc.First, parts[0]...))
 	f.player.startClients()
 	done := func(a *nemesis.ScriptAction) bool {
 		return a.Install.Result != nemesis.ResultSkipped && a.Name != nemesis.StopClients || a.Install.Links != nil
 	}
-	refused := errors.Is(err, reconfig.ErrNotExpelled)
+	refused := errors.Is(err, reconfig.ErrRefused)
 	f.player.proofs.Wait()
 	pointless := errors.Is(err, primitive.ErrNoTraffic) || refused && sc.Traps == nil
-	if pointless || !slices.ContainsFunc(f.player.actions, done) {
+	if pointless || !f.tookOwn && !slices.ContainsFunc(f.player.actions, done) {
 		f.last = nil
 		if healed := f.Heal(ctx); healed.Result == nemesis.ResultHealed {
-			skipped := nemesis.Skipped(cmp.Or(err, errors.New("it "+f.player.unfinished)))
-			skipped.Membership, skipped.DroppedChanges = healed.Membership, healed.DroppedChanges
-			skipped.Breach = healed.Breach
-			return nil, skipped
+			return nil, reconfig.SkippedAfter(healed, cmp.Or(err, errors.New("it "+f.player.unfinished)))
 		}
 	}
 	if refused && sc.Traps != nil {
@@ -125,7 +124,7 @@ func (sc Scripted) install(ctx context.Context, s *nemesis.Scene, name string) (
 	}
 	outcome := f.injected(ctx, err)
 	if sc.TestsQuorum {
-		outcome = reconfig.TestQuorum(ctx, sc.Removal, outcome)
+		outcome = sc.Removal.TestQuorum(ctx, outcome)
 	}
 	if !complete || outcome.Result != nemesis.ResultInstalled {
 		f.last = nil
@@ -134,6 +133,16 @@ func (sc Scripted) install(ctx context.Context, s *nemesis.Scene, name string) (
 		f.Failure = f.proceed(ctx)
 	}
 	return f, outcome
+}
+
+// inject is like takeAll, but begins again for as long as the fault's own primitives allow.
+func (f *scriptedFault) inject(ctx context.Context, steps []script.Step) (complete bool, err error) {
+	for deadline := time.Now().Add(f.Own.Retry); ; {
+		complete, err = f.takeAll(ctx, steps)
+		if !errors.Is(err, ErrGiveUp) || time.Now().After(deadline) || !nemesis.Pause(ctx, nemesis.ProofPause) {
+			return complete, err
+		}
+	}
 }
 
 // withoutEvent returns the outcome of an injection that holds messages, but whose event was refused.
@@ -146,7 +155,12 @@ func (f *scriptedFault) withoutEvent(ctx context.Context, refusal error) nemesis
 }
 
 // Violation returns the violation that the fault has found in its own requests so far, or nil.
-func (f *scriptedFault) Violation() error { return f.player.Violation() }
+func (f *scriptedFault) Violation() error {
+	if checking, checks := f.Own.Active.(interface{ Violation() error }); checks {
+		return checking.Violation()
+	}
+	return f.player.Violation()
+}
 
 // newBuiltInPlayer returns a player whose steps are still to be added. tests means that they require progress.
 func newBuiltInPlayer(ctx context.Context, s *nemesis.Scene, tests bool) *player {
@@ -179,8 +193,11 @@ type scriptedFault struct {
 
 	queue, last []script.Step // what is left of held and healing
 	hit         []string      // the targets
+	tookOwn     bool          // one of its own primitives may have had an effect
 	changes     int           // of the partition or the members, since the injection
 	notes       []string      // for the outcome of each attempt to heal it
+
+	undone nemesis.Outcome // of the latest attempt to heal the steps
 }
 
 // take plays one step.
@@ -189,6 +206,7 @@ func (f *scriptedFault) take(ctx context.Context, step script.Step) error {
 	if nodes := f.Cast[step.Name]; nodes != nil {
 		step.Nodes = nodes
 	}
+	f.tookOwn = f.tookOwn || f.Own.Primitives[step.Form] != nil
 	p.script.Steps = append(p.script.Steps, step)
 	return p.take(ctx, len(p.script.Steps)-1)
 }
@@ -200,7 +218,7 @@ func (f *scriptedFault) isCourtesy(step script.Step) bool {
 		return f.Removal == nil // the removal would hide a node that lags
 	case script.AwaitTimeout, script.AwaitResponse, script.WaitForQuiet:
 		return true
-	case script.Call, script.StopClients:
+	case script.Call, script.BeginCall, script.StopClients:
 		return f.Caller != nil && step.Name == ""
 	}
 	return false
@@ -212,6 +230,9 @@ func (f *scriptedFault) takeAll(ctx context.Context, steps []script.Step) (compl
 		err := f.take(ctx, step)
 		if errors.Is(err, liveness.ErrMissed) { // the run has recorded the outage
 			return false, nil
+		}
+		if err != nil && f.Own.Primitives[step.Form] != nil {
+			return false, err
 		}
 		if err == nil || f.isCourtesy(step) {
 			continue
@@ -265,6 +286,9 @@ func (f *scriptedFault) injected(ctx context.Context, err error) nemesis.Outcome
 	if err == nil {
 		o.Notes = f.takeNotes()
 	}
+	if f.Own.Evidence != nil {
+		f.Own.Evidence(&o)
+	}
 	f.hit = o.Targets
 	return o.Unless(err)
 }
@@ -298,7 +322,7 @@ func (f *scriptedFault) proceed(ctx context.Context) error {
 	p.findNodes()
 	before, expelled := p.cutNow(), len(p.removal.expelled)
 	for {
-		if len(f.queue) == 0 && f.More != nil {
+		if len(f.queue) == 0 && f.More != nil && p.healing.Err() == nil {
 			var err error
 			f.queue, err = f.More(ctx)
 			p.fail(err)
@@ -317,9 +341,12 @@ func (f *scriptedFault) proceed(ctx context.Context) error {
 			f.Rests = nemesis.Regularly(step.Time)
 			break
 		}
-		if err := f.take(ctx, step); f.Repeats { // the next repetition would build on the step
+		switch err := f.take(ctx, step); {
+		case errors.Is(err, ErrGiveUp):
+			f.queue = nil
+		case f.Repeats, f.Own.Primitives[step.Form] != nil: // the next steps would build on it
 			p.fail(err)
-		} else {
+		case f.Caller == nil || !f.isCourtesy(step):
 			p.noteOmission(step, err)
 		}
 		for _, node := range p.nodes {
@@ -335,6 +362,14 @@ func (f *scriptedFault) proceed(ctx context.Context) error {
 
 // Heal implements Installed.
 func (f *scriptedFault) Heal(ctx context.Context) nemesis.Outcome {
+	if f.undone.Result != nemesis.ResultHealed || f.Own.Active == nil { // the primitives may have removed some nodes
+		f.undone = f.healSteps(ctx)
+	}
+	return f.Own.heal(ctx, f.undone)
+}
+
+// healSteps takes the last steps, and undoes whatever the player has left.
+func (f *scriptedFault) healSteps(ctx context.Context) nemesis.Outcome {
 	p := f.player
 	f.Step = nil
 	f.notes = append(f.notes, f.takeNotes()...)

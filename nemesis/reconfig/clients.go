@@ -64,6 +64,7 @@ type adminClients struct {
 	violation error
 	differing disagreements
 	permanent []string // the nodes that remain voters throughout
+	readOnly  []string // the nodes that were started as read-only peers
 	farewell  string   // if set, replaces the software's words with which a removed node may exit
 	// leaderLists means that only the leader lists the members, so that the errors of other nodes do not matter.
 	leaderLists bool
@@ -144,9 +145,21 @@ func (a *adminClients) nonMembers() []string {
 	return slices.DeleteFunc(nemesis.IDs(a.nodes), a.config.Contains)
 }
 
+// A route says which node gets a request.
+type route struct {
+	node  string
+	alone bool // no other node may get it, even after a redirect
+}
+
 // connect returns a new administrator, because a node's URL may change when it restarts, and the nodes that it knows.
-func (a *adminClients) connect() (cluster.Reconfigurer, []cluster.Node) {
+func (a *adminClients) connect(by route) (cluster.Reconfigurer, []cluster.Node) {
 	nodes := slices.AppendSeq(slices.Clone(a.nodes.Nodes()), maps.Values(a.offline))
+	for i, n := range nodes {
+		nodes[i].ReadOnly = slices.Contains(a.readOnly, n.ID)
+		if by.alone && n.ID != by.node {
+			nodes[i].ClientURL = ""
+		}
+	}
 	admin := a.software.Administer(nodes)
 	if r, ok := admin.(cluster.Reconfigurer); ok {
 		return r, nodes
@@ -183,9 +196,14 @@ func (a *adminClients) record(r membership.Request) {
 
 // send sends changes to a node in one request, and records them. Several changes need MembershipFeatures.Replaces.
 func (a *adminClients) send(ctx context.Context, client int, node string, changes ...change) error {
+	return a.sendBy(ctx, route{node: node}, client, changes)
+}
+
+func (a *adminClients) sendBy(ctx context.Context, by route, client int, changes []change) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout+a.failover)
 	defer cancel()
-	admin, nodes := a.connect()
+	node := by.node
+	admin, nodes := a.connect(by)
 	defer admin.Close()
 	for _, c := range changes {
 		if c.op == membership.Remove {
@@ -212,7 +230,7 @@ func (a *adminClients) send(ctx context.Context, client int, node string, change
 	if result == membership.Unknown && changes[0].op != membership.Transfer {
 		a.notePending(changes)
 	}
-	if result == membership.OK && a.setting == besideFaults {
+	if result == membership.OK && a.setting == besideFaults && client == 0 { // another client may undo a change
 		a.expectListing(a.history.Requests[len(a.history.Requests)-1])
 	}
 	if result == membership.OK && changes[0].op == membership.Remove {
@@ -273,7 +291,7 @@ func ResultOf(err error) membership.Result {
 func (a *adminClients) list(ctx context.Context, node string) (membership.Request, error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	admin, nodes := a.connect()
+	admin, nodes := a.connect(route{node: node})
 	defer admin.Close()
 	request := membership.Request{Op: membership.List, Node: node, Invoke: a.now()}
 	members, err := admin.List(ctx, node)
@@ -453,7 +471,7 @@ func (a *adminClients) confirms(listing membership.Request) bool {
 func (a *adminClients) listForMajority(ctx context.Context, node string) (membership.Request, error) {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	admin, _ := a.connect()
+	admin, _ := a.connect(route{node: node})
 	defer admin.Close()
 	invoked := a.now()
 	voters, err := admin.Members(ctx, node, true)

@@ -7,13 +7,11 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"sync"
 	"time"
 
 	"coup/cluster"
 	"coup/history/membership"
 	"coup/nemesis"
-	"coup/nemesis/discard"
 	"coup/nemesis/liveness"
 	"coup/nemesis/script"
 	"coup/nemesis/turns"
@@ -55,7 +53,7 @@ const (
 	restorePause = 200 * time.Millisecond
 )
 
-// reconfiguration is an active concurrent-reconfig fault, or the state of a [Driver] or a [heldChange].
+// reconfiguration is an active concurrent-reconfig fault, or the state of a [Driver] or a [Held].
 type reconfiguration struct {
 	nemesis.Executor
 	*adminClients
@@ -64,6 +62,8 @@ type reconfiguration struct {
 	original []string // the members before the fault
 	movable  []string // the nodes whose membership may change; all others remain voters
 	spared   []string // the movable nodes that are not to be started or restarted yet
+	unready  []string // the nodes that were started with an empty disk, and may not be ready to be added
+	graceful bool     // the nodes that are dismissed get SIGTERM, and keep their disks
 	turns    turns.Queue
 
 	newPlayer NewPlayer
@@ -97,6 +97,11 @@ func (r *reconfiguration) assumeOriginal(s setting) *reconfiguration {
 	r.settled = true
 	r.setting = s
 	return r
+}
+
+// include makes nodes movable.
+func (r *reconfiguration) include(nodes ...string) {
+	r.movable = append(nemesis.Without(r.movable, nodes...), nodes...)
 }
 
 // begin lists the members and starts the spare nodes. If that fails, it returns the result of the injection.
@@ -266,7 +271,7 @@ func (r *reconfiguration) awaitJoinable(ctx context.Context, spares []cluster.No
 	defer cancel()
 	for _, spare := range spares {
 		if err := waiter.AwaitJoinable(ctx, spare); err != nil {
-			return fmt.Errorf("wait for the spare node %s: %w", spare.ID, err)
+			return fmt.Errorf("wait until %s can be added: %w", spare.ID, err)
 		}
 	}
 	return nil
@@ -388,7 +393,7 @@ func (r *reconfiguration) matchProcess(ctx context.Context, id string) error {
 		return nil
 	}
 	if _, running := r.runningNode(id); running && member && !r.removeSent[id] {
-		if err := r.Revive(ctx, id); err != nil {
+		if err := r.revive(ctx, id); err != nil {
 			return fmt.Errorf("restart %s: %w", id, err)
 		}
 	}
@@ -410,13 +415,25 @@ func (r *reconfiguration) matchProcess(ctx context.Context, id string) error {
 	return r.scene.AwaitResponse(ctx, id)
 }
 
+// revive restarts a dead node, unless another fault keeps it down.
+func (r *reconfiguration) revive(ctx context.Context, id string) error {
+	state, err := r.Process(ctx, id)
+	if err != nil || state.State != "dead" {
+		return err
+	}
+	if v, overlaps := r.scene.View.(ExclusiveView); overlaps && v.IsClaimed(id) {
+		return nil
+	}
+	return r.Revive(ctx, id)
+}
+
 // wipe kills a node that is no member, and empties its disk, unless it is offline. It keeps its address.
 func (r *reconfiguration) wipe(ctx context.Context, id string) error {
 	node, running := r.runningNode(id)
 	if !running {
 		return nil
 	}
-	if err := Dismiss(ctx, r.Executor, id, r.Cluster.(cluster.Killer).Kill, true); err != nil {
+	if err := r.dismiss(ctx, id); err != nil {
 		return fmt.Errorf("stop the removed node %s: %w", id, err)
 	}
 	r.offline[id] = cluster.Node{ID: id, Address: node.Address, Wiped: node.Wiped + 1}
@@ -424,19 +441,22 @@ func (r *reconfiguration) wipe(ctx context.Context, id string) error {
 	return nil
 }
 
-// Dismiss terminates a node's process by calling end, and deletes the node from the environment. The caller must have
-// verified that the node is not a member.
-func Dismiss(ctx context.Context, m nemesis.Executor, id string, end func(context.Context, string) error,
-	wipe bool) error {
-	state, err := m.Process(ctx, id)
+// dismiss ends a node's process, and deletes the node from the environment. The caller must have verified that the node
+// is not a member.
+func (r *reconfiguration) dismiss(ctx context.Context, id string) error {
+	end := r.Cluster.(cluster.Killer).Kill
+	if r.graceful {
+		end = r.Cluster.(cluster.Stopper).Stop
+	}
+	state, err := r.Process(ctx, id)
 	if err == nil && state.State != "dead" {
-		err = m.EndProcess(ctx, nemesis.DismissAction, id, end)
+		err = r.EndProcess(ctx, nemesis.DismissAction, id, end)
 	}
 	if err != nil && !errors.Is(err, os.ErrProcessDone) { // it may have exited in the meantime
 		return err
 	}
-	forbidExit(m.Cluster, id)
-	return m.Cluster.(cluster.Grower).Remove(ctx, id, wipe)
+	forbidExit(r.Cluster, id)
+	return r.grower.Remove(ctx, id, !r.graceful)
 }
 
 // forbidExit ends the permit that a removal has given a node, if that covers any exit.
@@ -452,6 +472,20 @@ func (r *reconfiguration) start(ctx context.Context, id string) error {
 		return fmt.Errorf("start %s: %w", id, err)
 	}
 	delete(r.offline, id)
+	r.unready = append(r.unready, id)
+	return nil
+}
+
+// awaitReady precedes a request to add a node that may have been wiped.
+func (r *reconfiguration) awaitReady(ctx context.Context, id string) error {
+	node, running := r.runningNode(id)
+	if !running || !slices.Contains(r.unready, id) {
+		return nil
+	}
+	if err := r.awaitJoinable(ctx, []cluster.Node{node}); err != nil {
+		return err
+	}
+	r.unready = nemesis.Without(r.unready, id)
 	return nil
 }
 
@@ -462,184 +496,4 @@ func (r *reconfiguration) join(ctx context.Context, id string) error {
 	request.Return, request.Error = r.now(), nemesis.ErrorText(err)
 	r.record(request)
 	return err
-}
-
-// Heal implements Installed. It restores the original members and stops the spare nodes.
-func (r *reconfiguration) Heal(ctx context.Context) nemesis.Outcome {
-	if discard.Raised(ctx) {
-		return r.healed().Unless(errors.New("the cluster is about to be removed"))
-	}
-	err := r.restore(ctx)
-	outcome := r.healed()
-	if r.roundError != nil && !errors.Is(r.roundError, liveness.ErrMissed) {
-		outcome.Notes = []string{fmt.Sprintf("A race of %s did not complete: %s.", ConcurrentReconfig,
-			nemesis.SummarizeError(r.roundError))}
-	}
-	if err == nil {
-		outcome.Processes, err = r.InState(context.WithoutCancel(ctx), r.original, "running")
-	}
-	if err != nil {
-		err = fmt.Errorf("the original members could not be restored: %w", err)
-	}
-	return outcome.Unless(err)
-}
-
-// restore makes one attempt to restore the original members, even if ctx has ended.
-func (r *reconfiguration) restore(ctx context.Context) error {
-	bound := restoreRetryTime
-	if !r.restoring {
-		r.restoring, bound = true, min(restoreTime+2*r.failover, Patience)
-	}
-	ctx, cancel := discard.WithTimeout(context.WithoutCancel(ctx), bound)
-	defer cancel()
-	err := r.untilStalled(ctx, r.restoreStep)
-	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
-		r.listAtEveryVoter(context.WithoutCancel(ctx))
-	}
-	return err
-}
-
-// listAtEveryVoter records a linearizable listing from each running voter. If the members cannot be restored because
-// the nodes have diverged, these listings turn a harness error into a violation.
-func (r *reconfiguration) listAtEveryVoter(ctx context.Context) {
-	if !r.features.LinearizableList {
-		return
-	}
-	var group sync.WaitGroup
-	for _, node := range r.runningVoters() {
-		group.Go(func() {
-			if listing, err := r.list(ctx, node); err == nil {
-				r.record(listing)
-			}
-		})
-	}
-	group.Wait()
-}
-
-// restoreStep changes the members toward the original ones, until a change fails or is not listed at once. It returns
-// nil once nothing is left to do.
-func (r *reconfiguration) restoreStep(ctx context.Context) error {
-	var acknowledged change
-	for range 2*len(r.movable) + 1 {
-		r.leaveStragglers()
-		if r.settled && r.nextChangeToward(r.original) == (change{}) {
-			nemesis.Pause(ctx, time.Until(r.pendingUntil))
-		}
-		final := !r.mayStillChange()
-		if err := r.recoverCluster(ctx); err != nil {
-			return err
-		}
-		c := r.nextChangeToward(r.original)
-		switch {
-		case c.op == membership.Join:
-			return cmp.Or(r.join(ctx, c.member), fmt.Errorf("%s has not joined yet", c.member))
-		case c.op == "" && !final:
-			return errors.New("a request with an unknown outcome may still take effect")
-		case c.op == "":
-			return r.dismissSpares(ctx)
-		}
-		if c == acknowledged {
-			break
-		}
-		if err := r.sendToVoters(ctx, c); err != nil {
-			return err
-		}
-		acknowledged = c
-	}
-	return fmt.Errorf("%s %s was acknowledged, but is not listed yet", acknowledged.op, acknowledged.member)
-}
-
-// dismissSpares stops the spare nodes, and returns an error unless the original members are listed and respond.
-func (r *reconfiguration) dismissSpares(ctx context.Context) error {
-	for _, id := range r.movable {
-		_, running := r.runningNode(id)
-		var err error
-		switch {
-		case running && r.features.JoinsOnStart && !r.config.Contains(id):
-			err = fmt.Errorf("%s was started, but has not joined", id)
-		case slices.Contains(r.original, id):
-			_, err = r.scene.Status(ctx, id)
-		case running:
-			err = Dismiss(ctx, r.Executor, id, r.Cluster.(cluster.Killer).Kill, true)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if !r.config.Equal(membership.Config{Voters: r.original}) {
-		return fmt.Errorf("the cluster has %s", r.config)
-	}
-	return nil
-}
-
-// sendToVoters sends a change to the running voters in turn, starting with the leader, for as long as it is refused.
-// After an unknown outcome it returns, because a listing may show that the change need not be repeated. That node then
-// comes last, so that the next call continues with the others.
-func (r *reconfiguration) sendToVoters(ctx context.Context, c change) error {
-	if r.awaitsListing(c) {
-		return fmt.Errorf("%s %s was acknowledged, but is not listed yet", c.op, c.member)
-	}
-	candidates := nemesis.Shuffled(r.runningVoters(), r.scene.Rand)
-	if leaders := nemesis.Without(r.scene.View.Leaders(ctx), r.nonMembers()...); len(leaders) > 0 {
-		leader := leaders[len(leaders)-1]
-		candidates = append([]string{leader}, nemesis.Without(candidates, leader)...)
-	}
-	err := fmt.Errorf("no voter is running that could be asked to %s %s", c.op, c.member)
-	for _, node := range r.turns.Order(candidates) {
-		if state, unknown := r.Process(ctx, node); unknown == nil && state.State != "running" {
-			continue
-		}
-		if err = r.send(ctx, 0, node, c); ResultOf(err) != membership.Refused {
-			r.turns.Record(node, err)
-			break
-		}
-	}
-	if _, offline := r.offline[c.member]; offline && err == nil && c.op == membership.Add && len(r.config.Voters) == 1 {
-		return r.start(ctx, c.member) // no listing has a majority without it
-	}
-	return err
-}
-
-// request repeats a change until done is true of the members. It starts and stops no node.
-func (r *reconfiguration) request(ctx context.Context, c change, done func(membership.Config) bool) error {
-	return nemesis.Eventually(ctx, nemesis.ProofPause, func() error {
-		failure := r.sendToVoters(ctx, c)
-		if err := r.settle(ctx); err != nil || done(r.config) {
-			return err
-		}
-		return cmp.Or(failure, fmt.Errorf("it was acknowledged, but the cluster has %s", r.config))
-	})
-}
-
-// nextChangeToward returns the next request that leads to the given voters, or the zero change. Other members that
-// never started are removed first, because they count against the quorum.
-func (r *reconfiguration) nextChangeToward(voters []string) change {
-	var spares []string
-	for _, id := range nemesis.Without(r.config.Members(), voters...) {
-		if _, offline := r.offline[id]; offline {
-			return change{membership.Remove, id}
-		}
-		spares = append(spares, id)
-	}
-	for _, id := range nemesis.Without(voters, r.config.Voters...) {
-		_, offline := r.offline[id]
-		switch {
-		case r.config.Contains(id) && !offline && r.features.Learners:
-			return change{membership.Promote, id}
-		case r.config.Contains(id) && offline:
-		case !r.features.JoinsOnStart:
-			return change{membership.Add, id}
-		case offline:
-			return change{membership.Join, id}
-		}
-	}
-	for _, id := range voters {
-		if _, offline := r.offline[id]; offline {
-			return change{} // it starts as soon as no request is pending, and the spares must stay until then
-		}
-	}
-	if len(spares) > 0 {
-		return change{membership.Remove, spares[0]}
-	}
-	return change{}
 }

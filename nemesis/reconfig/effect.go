@@ -31,7 +31,7 @@ func (r *reconfiguration) proveEffect(ctx context.Context) (test QuorumTest, err
 			return slices.Contains(borrowed, id) && slices.Contains(r.runningVoters(), id)
 		})
 	}()
-	r.replaceAtOnce(ctx, removed, spares[0])
+	r.replaceAtOnce(ctx, spares[:1], removed)
 	if err := r.moveTo(ctx, voters); err != nil {
 		return test, err
 	}
@@ -44,17 +44,21 @@ func (r *reconfiguration) proveEffect(ctx context.Context) (test QuorumTest, err
 	return test, err
 }
 
-// replaceAtOnce replaces voters with a spare node in one request, if the system allows that. Later replacements compete
-// with other requests, which often split or cancel them.
-func (r *reconfiguration) replaceAtOnce(ctx context.Context, removed []string, spare string) {
-	if !r.features.Replaces || r.stopsWhenRemoved() {
-		return
+// replaceAtOnce asks for several additions and removals in one request, if the system allows that. [reach] does
+// whatever is left.
+func (r *reconfiguration) replaceAtOnce(ctx context.Context, add, remove []string) {
+	var changes request
+	for _, id := range nemesis.Without(add, r.config.Members()...) {
+		changes = append(changes, change{membership.Add, id})
 	}
-	changes := request{{membership.Add, spare}}
-	for _, id := range removed {
-		changes = append(changes, change{membership.Remove, id})
+	for _, id := range remove {
+		if r.config.Contains(id) {
+			changes = append(changes, change{membership.Remove, id})
+		}
 	}
-	_ = r.send(ctx, 0, r.scene.Leader, changes...) // moveTo does whatever is left
+	if len(changes) > 1 && r.features.Replaces && !r.stopsWhenRemoved() {
+		_ = r.sendToVoters(ctx, changes...) // the history has the outcome
+	}
 }
 
 // moveTo is like reach, but gives up after the time that the nodes may take to start.

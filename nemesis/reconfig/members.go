@@ -3,8 +3,8 @@ package reconfig
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
-	"time"
 
 	"coup/cluster"
 	"coup/nemesis"
@@ -15,6 +15,7 @@ type Change struct {
 	Add    int      // number of nodes to start and add
 	Learn  bool     // add them as learners first, if the system has learners
 	Remove []string // the nodes to remove
+	Demote []string // the voters to make learners; such a change does nothing else
 }
 
 // A DrawChange chooses a membership change. voters omits the leader if the leader cannot be removed.
@@ -36,11 +37,11 @@ func removeLeader(_ []string, leader string, _ nemesis.Rand) Change {
 	return Change{Remove: []string{leader}}
 }
 
-// Reforming is implemented by software that has its own way to change membership, such as several members in one step.
-type Reforming interface {
-	cluster.Software
-	Reform(ctx context.Context, s *nemesis.Scene, draw DrawChange) (nemesis.Installed, nemesis.Outcome)
-	BeginRemoval(ctx context.Context, s *nemesis.Scene) (Removal, error)
+// A Confirmer is software that can show which members a majority has committed. That proves a change, so its effect on
+// the quorum need not be tested.
+type Confirmer interface {
+	// ConfirmMembers waits, until ctx is done, for final members that a majority of their voters reports as committed.
+	ConfirmMembers(ctx context.Context, c cluster.Cluster) (*cluster.Members, error)
 }
 
 // MembersProof describes how membership changes are verified.
@@ -60,34 +61,74 @@ func Changing(keepsData bool, f nemesis.Fault) nemesis.Fault {
 	return f
 }
 
-// changing fills in f so that it makes one change.
-func changing(draw DrawChange, keepsData bool, f nemesis.Fault) nemesis.Fault {
+// ChangingOnce is like [Changing] for a fault that makes one change.
+func ChangingOnce(draw DrawChange, keepsData bool, f nemesis.Fault) nemesis.Fault {
 	f.Do = func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-		installed, outcome := Reform(ctx, s, draw)
-		return installed, TestQuorum(ctx, installed, outcome)
+		h, outcome := Reform(ctx, s, draw)
+		if h == nil {
+			return nil, outcome
+		}
+		return h, h.TestQuorum(ctx, outcome)
 	}
 	return Changing(keepsData, f)
 }
 
-// changeTime is how long a fault may take to change the members.
-const changeTime = 30 * time.Second
-
-// Reform changes the members in the system's own way if it has one. It does not prove the effect of the change.
-func Reform(ctx context.Context, s *nemesis.Scene, draw DrawChange) (nemesis.Installed, nemesis.Outcome) {
-	ctx, cancel := context.WithTimeout(ctx, changeTime)
-	defer cancel()
-	if own := reformer(s.Cluster); own != nil {
-		return own.Reform(ctx, s, draw)
+// Reform makes one change, and returns nil if that was skipped. It does not test the effect on the quorum.
+func Reform(ctx context.Context, s *nemesis.Scene, draw DrawChange) (*Held, nemesis.Outcome) {
+	if len(nemesis.Serving(s.View, s.Cluster)) == 0 {
+		return nil, nemesis.Skipped(errNoMajority)
 	}
-	return changeMembers(ctx, s, draw)
+	nemesis.Pause(ctx, StragglerWait(s))
+	c := draw(Removable(s), s.Leader, s.Rand)
+	if b, bounded := s.Cluster.(cluster.Bounded); bounded {
+		c.Add = min(c.Add, b.Most()-len(s.Cluster.Nodes()))
+	}
+	claims := claimsOf(slices.Concat(c.Remove, c.Demote), StopsWhenRemoved(s.Cluster))
+	if c.Add > 0 {
+		claims = append(claims, nemesis.Resource{Kind: nemesis.Newcomers})
+	}
+	if err := nemesis.Claim(s.View, claims...); err != nil {
+		return nil, nemesis.Skipped(err)
+	}
+	h, err := Hold(ctx, s)
+	if err != nil {
+		return nil, nemesis.Skipped(err)
+	}
+	members, err := h.make(ctx, c)
+	outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: h.Targets(), Members: members}
+	if errors.Is(err, ErrRefused) {
+		if undone := h.Heal(ctx); undone.Result == nemesis.ResultHealed {
+			return nil, SkippedAfter(undone, err)
+		}
+	}
+	return h, outcome.Unless(err)
 }
 
-// reformer returns the cluster's software if it has its own way to change the members, and nil otherwise.
-func reformer(c cluster.Cluster) (own Reforming) {
-	if running, ok := c.(cluster.Running); ok {
-		own, _ = running.Software().(Reforming)
+// make starts the new nodes, and makes the change.
+func (h *Held) make(ctx context.Context, c Change) (*cluster.Members, error) {
+	if len(c.Demote) > 0 {
+		return h.MakeLearners(ctx, c.Demote)
 	}
-	return own
+	spares, err := h.StartSpares(ctx, c.Add)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrRefused, err)
+	}
+	if c.Learn && h.r.features.Learners && !h.r.stopsWhenRemoved() {
+		if members, err := h.MakeLearners(ctx, spares); err != nil {
+			return members, err
+		}
+	}
+	return h.Replace(ctx, spares, c.Remove)
+}
+
+// SkippedAfter returns the outcome of a fault that was undone because of err. It keeps the requests, since a refused
+// change may have taken effect.
+func SkippedAfter(undone nemesis.Outcome, err error) nemesis.Outcome {
+	skipped := nemesis.Skipped(err)
+	skipped.Membership = undone.Membership
+	skipped.DroppedChanges = undone.DroppedChanges
+	skipped.Breach = undone.Breach
+	return skipped
 }
 
 // ToChangeMembers requires a membership API and, if keepsData is set, that removed nodes can rejoin with their
@@ -129,12 +170,12 @@ func RejoinsEmpty(a cluster.Administered) bool { return a.Farewell() != "" }
 
 // Changes lists the faults that make one membership change, and undo it on healing.
 var Changes = []nemesis.Fault{
-	changing(newVoters, false, nemesis.Fault{Name: "grow", Minimum: 1, Uses: []nemesis.Ability{nemesis.RoomForOne},
+	ChangingOnce(newVoters, false, nemesis.Fault{Name: "grow", Minimum: 1, Uses: []nemesis.Ability{nemesis.RoomForOne},
 		Summary: "add one or two new nodes as voters in one step, or as learners first; they are removed later"}),
-	changing(fewerVoters, false, nemesis.Fault{Name: "shrink", Minimum: 3,
+	ChangingOnce(fewerVoters, false, nemesis.Fault{Name: "shrink", Minimum: 3,
 		Summary: "remove up to all but one of the voters in one step; they keep running, and rejoin later with their data"}),
-	changing(anotherVoter, false, nemesis.Fault{Name: "swap", Minimum: 2, Uses: []nemesis.Ability{nemesis.RoomForOne},
+	ChangingOnce(anotherVoter, false, nemesis.Fault{Name: "swap", Minimum: 2, Uses: []nemesis.Ability{nemesis.RoomForOne},
 		Summary: "replace a voter with a new node in one step; the change is reverted later"}),
-	changing(removeLeader, true, nemesis.Fault{Name: "remove-leader", Role: nemesis.Role{Is: nemesis.RoleLeader, Did: "removed"}, Minimum: 3,
+	ChangingOnce(removeLeader, true, nemesis.Fault{Name: "remove-leader", Role: nemesis.Role{Is: nemesis.RoleLeader, Did: "removed"}, Minimum: 3,
 		Summary: "make the leader remove itself; it keeps running, and rejoins later"}),
 }

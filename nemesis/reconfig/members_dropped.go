@@ -36,7 +36,8 @@ func (a *adminClients) compareAcknowledged(listing membership.Request) {
 	if r == nil {
 		return
 	}
-	if slices.Contains(listing.Listed.Voters, r.Member) == (r.Op != membership.Remove) {
+	votes := r.Op == membership.Add || r.Op == membership.Promote
+	if slices.Contains(listing.Listed.Voters, r.Member) == votes {
 		a.awaited = nil
 	} else if waited := listing.Invoke - r.Return; waited > PendingTime+a.failover {
 		a.dropped = append(a.dropped, fmt.Sprintf("%s acknowledged the request to %s %s, but %v later %s listed the "+

@@ -59,9 +59,7 @@ func (r *reconfiguration) beginRace(ctx context.Context, side []string) *activeR
 }
 
 // stepsOf parses a part of a race's script.
-func stepsOf(text string) []script.Step {
-	return script.MustParse(naming + text).Steps[len(script.MustParse(naming).Steps):]
-}
+func stepsOf(text string) []script.Step { return script.MustContinue(naming, text) }
 
 // play takes further steps, until one fails that the others depend on.
 func (p *activeRace) play(ctx context.Context, text string) error {

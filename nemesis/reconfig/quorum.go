@@ -17,6 +17,8 @@ import (
 type ExclusiveView interface {
 	// Exclude waits until all other faults are healed, and keeps new ones from starting until release is called.
 	Exclude(ctx context.Context) (release func(), err error)
+	// IsClaimed reports whether another fault holds the process of a node.
+	IsClaimed(node string) bool
 }
 
 // errNotObservable means that the effect of a membership change could not be tested. It says nothing about the system.

@@ -1,5 +1,6 @@
-// Package reconfig changes and restores the members of a cluster: one at a time, in races between admin clients, and on
-// behalf of scripts. One driver sends all requests, and records each for the membership checker.
+// Package reconfig changes and restores the members of a cluster: for as long as a fault lasts, in races between admin
+// clients, and on behalf of scripts. One driver sends all requests, and records each for the membership
+// checker.
 package reconfig
 
 import (

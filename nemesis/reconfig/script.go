@@ -40,7 +40,7 @@ func (d *Driver) Send(ctx context.Context, node string, s roles.Step) membership
 }
 
 func (d *Driver) send(ctx context.Context, client int, node string, s roles.Step) error {
-	d.r.movable = append(nemesis.Without(d.r.movable, s.Nodes()...), s.Nodes()...)
+	d.r.include(s.Nodes()...)
 	if s.Op == roles.Replace {
 		return d.r.send(ctx, client, node, change{membership.Add, s.Node}, change{membership.Remove, s.Old})
 	}
@@ -50,7 +50,7 @@ func (d *Driver) send(ctx context.Context, client int, node string, s roles.Step
 // Race asks a node to take several additions and removals at once, each from a client of its own.
 func (d *Driver) Race(ctx context.Context, node string, steps []roles.Step) []membership.Result {
 	for _, s := range steps {
-		d.r.movable = append(nemesis.Without(d.r.movable, s.Node), s.Node)
+		d.r.include(s.Node)
 	}
 	results := make([]membership.Result, len(steps))
 	var clients sync.WaitGroup

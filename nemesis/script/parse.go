@@ -70,6 +70,11 @@ func MustParse(text string) Script {
 	return s
 }
 
+// MustContinue is like [MustParse] for the steps of a text that follows an earlier one, and may use its names.
+func MustContinue(earlier, text string) []Step {
+	return MustParse(earlier + "\n" + text).Steps[len(MustParse(earlier).Steps):]
+}
+
 // token matches a quoted string, a comment, a semicolon or a word.
 var token = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|#.*|;|[^\s\p{Z};#]+`)
 

@@ -18,7 +18,6 @@ import (
 	"coup/cluster"
 	"coup/cluster/inject"
 	"coup/nemesis"
-	"coup/nemesis/reconfig"
 	"coup/raftnode/raft"
 	"coup/raftnode/server"
 	"coup/systems"
@@ -35,7 +34,6 @@ type System struct{}
 var _ interface {
 	systems.System
 	systems.FaultProvider
-	reconfig.Reforming
 	cluster.Reporting
 	cluster.Versioned
 	systems.Leased
@@ -60,17 +58,6 @@ var variations = cluster.Variations{
 
 // Faults implements systems.FaultProvider.
 func (System) Faults() []nemesis.Fault { return faults.Product.Faults }
-
-// Reform implements reconfig.Reforming.
-func (System) Reform(ctx context.Context, s *nemesis.Scene, draw reconfig.DrawChange) (nemesis.Installed,
-	nemesis.Outcome) {
-	return faults.Reform(ctx, s, draw)
-}
-
-// BeginRemoval implements reconfig.Reforming.
-func (System) BeginRemoval(ctx context.Context, s *nemesis.Scene) (reconfig.Removal, error) {
-	return faults.BeginRemoval(ctx, s)
-}
 
 // Members implements cluster.Reporting.
 func (System) Members(ctx context.Context, nodes []cluster.Node, leader string) (*cluster.Members, uint64, error) {

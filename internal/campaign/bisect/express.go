@@ -72,7 +72,7 @@ func variantsOf(name string) []string {
 	if variants, simple := equivalents[name]; simple {
 		return variants
 	}
-	if len(fault.Steps) > 0 {
+	if len(fault.Steps) > 0 && !fault.Races { // the steps of a race lack its requests
 		return []string{strings.Join(fault.Steps, "\n")}
 	}
 	var parts []string

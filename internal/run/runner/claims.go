@@ -75,6 +75,14 @@ func (c *claims) taken(lane string, things []nemesis.Resource, turn int) error {
 	return nil
 }
 
+// heldByOthers reports whether another lane holds a resource.
+func (c *claims) heldByOthers(lane string, thing nemesis.Resource) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	const first = 0 // the lanes that only wait for it do not count
+	return c.taken(lane, []nemesis.Resource{thing}, first) != nil
+}
+
 // clash reports whether two resources conflict, so that different lanes cannot hold them at the same time.
 func (c *claims) clash(a, b nemesis.Resource) bool {
 	a, b = c.canonical(a), c.canonical(b)

@@ -78,6 +78,11 @@ func (c *laneView) Claim(things ...nemesis.Resource) error {
 	return err
 }
 
+// IsClaimed implements reconfig.ExclusiveView.
+func (c *laneView) IsClaimed(node string) bool {
+	return c.claims.heldByOthers(c.lane, nemesis.Resource{Kind: nemesis.TheProcess, Node: node})
+}
+
 // Serving implements nemesis.Claims.
 func (c *laneView) Serving() []string { return c.claims.serving() }
 

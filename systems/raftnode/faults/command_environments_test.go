@@ -68,7 +68,7 @@ func tryOrders(t *testing.T, c cluster.Cluster) {
 			stop := load(t, nodes, []string{leader})
 			defer stop()
 			before := statuses(t, c)
-			installed, out := fault.Install(t.Context(), c, leads(leader), rand.New(rand.NewPCG(7, 7)))
+			installed, out := fault.Install(t.Context(), c, leads{present{t, c}, leader}, rand.New(rand.NewPCG(7, 7)))
 			require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 			after := statuses(t, c)
 			asked := out.Targets[0]
@@ -105,7 +105,7 @@ func tryAim(t *testing.T, c cluster.Cluster, list string) {
 	before, leader := reported(t, c)
 	faults, err := catalogue.Parse(list)
 	require.NoError(t, err)
-	installed, out := faults[0].Install(t.Context(), c, leads(leader), rand.New(rand.NewPCG(7, 7)))
+	installed, out := faults[0].Install(t.Context(), c, leads{present{t, c}, leader}, rand.New(rand.NewPCG(7, 7)))
 	require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 	require.NotEmpty(t, out.Targets)
 	require.Contains(t, out.Aim, "n1 n2 n3")

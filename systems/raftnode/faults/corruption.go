@@ -13,9 +13,8 @@ import (
 	"coup/cluster"
 	"coup/nemesis"
 	"coup/nemesis/primitive"
+	"coup/nemesis/reconfig"
 	"coup/raftnode/api"
-	"coup/raftnode/raft"
-	"coup/raftnode/raft/confchange"
 	"coup/raftnode/store"
 )
 
@@ -45,7 +44,7 @@ func atRest(ctx context.Context, scene *nemesis.Scene, how nemesis.Spoil) (nemes
 	if err != nil {
 		return nil, nemesis.Skipped(err)
 	}
-	outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: r.Remove}
+	outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: r.targets()}
 	err = r.corruptFile(ctx, how, scene.Rand, &outcome)
 	emptied := false
 	// The disk is lost, so remove the node, wipe its disk, and let it rejoin.
@@ -53,23 +52,24 @@ func atRest(ctx context.Context, scene *nemesis.Scene, how nemesis.Spoil) (nemes
 		if emptied {
 			return nil
 		}
-		_, _, err := primitive.KillNodes(ctx, r.Cluster, r.Remove)
+		_, _, err := primitive.KillNodes(ctx, r.Cluster, r.targets())
 		if err == nil {
-			_, err = r.removeMember(ctx)
+			_, err = r.held.Expel(ctx, r.targets(), r.targets())
 		}
 		if err == nil {
-			err = r.nodes.Remove(ctx, r.node, true)
+			err = r.held.Wipe(ctx, r.node)
 		}
 		emptied = err == nil
 		return err
 	}
-	return nemesis.Compose(scene.Cluster, nemesis.Cleanup{By: r.Executor, Undo: rejoin}, r.memberFault).
+	return nemesis.Compose(scene.Cluster, nemesis.Cleanup{By: r.Executor, Undo: rejoin}, r.held).
 		Tells(func(*nemesis.Outcome) { r.disks.ExpectExit(r.node, "") }), outcome.Unless(err)
 }
 
 // fileFault is an active fault that changes the files of a dead node.
 type fileFault struct {
-	*memberFault
+	adminSession
+	held  *reconfig.Held
 	disks cluster.DiskAccess
 	node  string
 	half  bool // the disk holds a mix of two copies, on which no node can start
@@ -77,37 +77,23 @@ type fileFault struct {
 
 // newFileFault picks the target node.
 func newFileFault(ctx context.Context, s *nemesis.Scene) (*fileFault, error) {
-	a, leader, err := newVotersFault(ctx, s)
+	held, err := holdMembers(ctx, s)
 	if err != nil {
 		return nil, err
 	}
-	node := leader
+	node := s.Leader
 	if s.Rand.IntN(2) == 0 {
-		node = nemesis.Shuffled(nemesis.Without(a.before, leader), s.Rand)[0]
+		node = nemesis.AFollower(s)[0]
 	}
-	a.Remove, a.kills = []string{node}, true
-	return &fileFault{memberFault: a, disks: s.Cluster.(cluster.DiskAccess), node: node}, nil
+	return &fileFault{raftnodes: raftnodesOf(s.Cluster), held: held, disks: s.Cluster.(cluster.DiskAccess), node: node}, nil
 }
 
-// removeMember removes the dead node from the membership and verifies that.
-func (r *fileFault) removeMember(ctx context.Context) (raft.Configuration, error) {
-	if !r.settle(ctx) {
-		return raft.Configuration{}, errors.New("an admin command is still pending")
-	}
-	agreed, err := r.members(ctx)
-	if err == nil && agreed.Contains(raft.NodeID(r.node)) {
-		agreed, err = r.change(ctx, changesOf(confchange.Remove, []string{r.node}))
-	}
-	if err == nil && agreed.Contains(raft.NodeID(r.node)) {
-		err = fmt.Errorf("%s is still a member", r.node)
-	}
-	return agreed, err
-}
+func (r *fileFault) targets() []string { return []string{r.node} }
 
 // corruptFile corrupts one of the node's files, restarts the node, and records its reaction.
 func (s *fileFault) corruptFile(ctx context.Context, how nemesis.Spoil, rng nemesis.Rand,
 	outcome *nemesis.Outcome) (err error) {
-	if _, outcome.Processes, err = primitive.KillNodes(ctx, s.Cluster, s.Remove); err != nil {
+	if _, outcome.Processes, err = primitive.KillNodes(ctx, s.Cluster, s.targets()); err != nil {
 		return err
 	}
 	files, err := s.disks.Files(ctx, s.node)
@@ -247,7 +233,7 @@ func (s *fileFault) awaitReaction(ctx context.Context, found store.Examination) 
 		// The node may still exit, which is also correct.
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
-		return s.caughtUp(ctx, s.Remove)
+		return s.caughtUp(ctx, s.targets())
 	})
 	switch {
 	case err != nil || came != "":
@@ -275,20 +261,19 @@ func oldCopy(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.
 	if err != nil {
 		return nil, nemesis.Skipped(err)
 	}
-	outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: o.Remove}
+	outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: o.targets()}
 	err = o.outdate(ctx, &outcome)
-	dismiss := func(ctx context.Context, _ *nemesis.Outcome) error {
-		if !o.half {
-			return nil
+	revive := func(ctx context.Context, _ *nemesis.Outcome) error {
+		if o.half {
+			return o.held.Wipe(ctx, o.node)
 		}
-		err := o.deleteNode(ctx, o.node)
-		o.half = err != nil
-		return err
+		return o.Revive(ctx, o.node)
 	}
 	// The node rejoins with its old data, so it must catch up.
-	catchUp := func(ctx context.Context, _ *nemesis.Outcome) error { return o.caughtUp(ctx, o.Remove) }
-	return nemesis.Compose(s.Cluster, nemesis.Cleanup{By: o.Executor, Undo: dismiss}, o.memberFault,
-		nemesis.Cleanup{By: o.Executor, Undo: catchUp}), outcome.Unless(err)
+	catchUp := func(ctx context.Context, _ *nemesis.Outcome) error { return o.caughtUp(ctx, o.targets()) }
+	restored := nemesis.Compose(s.Cluster).Then(revive)
+	restored.Parts = append(restored.Parts, o.held)
+	return restored.Then(catchUp), outcome.Unless(err)
 }
 
 // minOutdatedEntries is the minimum number of log entries by which the copy must be outdated.
@@ -307,7 +292,7 @@ func (o *fileFault) outdate(ctx context.Context, outcome *nemesis.Outcome) error
 	if back := down.Heal(ctx); back.Result != nemesis.ResultHealed {
 		return fmt.Errorf("%v: %s", back.Targets, back.Reason)
 	}
-	if err := o.caughtUp(ctx, o.Remove); err != nil {
+	if err := o.caughtUp(ctx, o.targets()); err != nil {
 		return err
 	}
 	began, err := o.status(ctx, o.node)
@@ -324,14 +309,12 @@ func (o *fileFault) outdate(ctx context.Context, outcome *nemesis.Outcome) error
 	if err != nil {
 		return err
 	}
-	if _, _, err = primitive.KillNodes(ctx, o.Cluster, o.Remove); err != nil {
+	if _, _, err = primitive.KillNodes(ctx, o.Cluster, o.targets()); err != nil {
 		return err
 	}
-	agreed, err := o.removeMember(ctx)
-	if err != nil {
+	if outcome.Members, err = o.held.Expel(ctx, o.targets(), o.targets()); err != nil {
 		return err
 	}
-	outcome.Members = recordOf(agreed)
 	if outcome.Damage, err = o.restoreOldCopy(ctx, copied); err != nil {
 		return err
 	}
@@ -348,7 +331,7 @@ func (o *fileFault) outdate(ctx context.Context, outcome *nemesis.Outcome) error
 	}
 	outcome.Damage.Came = fmt.Sprintf("the node knows of its removal; it has %d of %d entries, and term %d of %d",
 		now.LastIndex, was.LastIndex, now.Term, was.Term)
-	outcome.Processes, err = o.InState(ctx, o.Remove, "running")
+	outcome.Processes, err = o.InState(ctx, o.targets(), "running")
 	return err
 }
 

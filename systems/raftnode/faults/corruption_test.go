@@ -352,7 +352,7 @@ func TestOldCopy(t *testing.T) {
 			"does not know yet", "", nemesis.ResultHealed},
 		{"it leads", func(s *fileCluster) { s.role = "leader" }, nemesis.ResultInstalled, "", "leads term", nemesis.ResultHealed},
 		{"the order is not carried out", func(s *fileCluster) { s.executor = []string{"lies"} }, nemesis.ResultIndeterminate,
-			"was requested", "", nemesis.ResultHealed},
+			"membership is not linearizable", "", nemesis.ResultHealed},
 		{"it is not started again", func(s *fileCluster) { s.Fails = []string{"restart"} }, nemesis.ResultIndeterminate,
 			"restart failed", "", nemesis.ResultNotHealed},
 	} {

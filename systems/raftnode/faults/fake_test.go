@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -14,7 +15,6 @@ import (
 	"coup/nemesis"
 	"coup/nemesis/catalogue"
 	"coup/nemesis/primitive"
-	"coup/nemesis/reconfig"
 )
 
 type fake = fakecluster.Cluster
@@ -24,6 +24,11 @@ var newFake = fakecluster.New
 type leaders []string
 
 func (l leaders) Leaders(context.Context) []string { return l }
+
+func (l leaders) Ask(ctx context.Context, node string) (nemesis.Standing, error) {
+	nodes, _ := connect(nil)
+	return asking{l, nodes}.Ask(ctx, node)
+}
 
 func random(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0)) }
 
@@ -70,13 +75,20 @@ func (software) Traits() cluster.Traits {
 	return cluster.Traits{Leader: true, Failpoints: true, AdminAPI: true}
 }
 
-func (software) BeginRemoval(ctx context.Context, s *nemesis.Scene) (reconfig.Removal, error) {
-	return BeginRemoval(ctx, s)
+func (software) AddedFirst() bool { return false }
+func (software) Farewell() string { return "" }
+
+func (software) Administer(nodes []cluster.Node) cluster.Administrator {
+	time.Sleep(time.Microsecond) // or successive requests would be concurrent in virtual time
+	return Administer(nodes)
 }
 
-func (software) Reform(ctx context.Context, s *nemesis.Scene, draw reconfig.DrawChange) (nemesis.Installed,
-	nemesis.Outcome) {
-	return Reform(ctx, s, draw)
+func (software) AwaitJoinable(ctx context.Context, node cluster.Node) error {
+	return AwaitJoinable(ctx, node)
+}
+
+func (software) ConfirmMembers(ctx context.Context, c cluster.Cluster) (*cluster.Members, error) {
+	return ConfirmMembers(ctx, c)
 }
 
 func (software) Members(ctx context.Context, nodes []cluster.Node, leader string) (*cluster.Members, uint64, error) {

@@ -4,16 +4,20 @@ import (
 	"context"
 	"time"
 
+	"coup/history/membership"
 	"coup/nemesis"
+	"coup/nemesis/player"
 	"coup/nemesis/reconfig"
-	"coup/raftnode/raft/confchange"
+	"coup/nemesis/script"
 )
 
 // islandTime is the timeout of the command. It cannot succeed, because the leader reaches no other node.
 const islandTime = time.Second
 
-// isolatedRemoval partitions the leader and asks it to remove all other members.
-var isolatedRemoval = nemesis.Fault{
+var isolatedRemoval = player.Scripted{
+	Inject: "isolate leader as old; race changes of followers",
+	Vary:   removeAllAtOnce,
+}.On(nemesis.Fault{
 	Name: "isolated-removal", Summary: "partition the leader from all other nodes, and ask it to remove all of them",
 	Details: "The leader has no majority for this change, and must not apply it. Otherwise, it would serve clients on " +
 		"its own, alongside the leader that the other nodes elect.",
@@ -23,22 +27,31 @@ var isolatedRemoval = nemesis.Fault{
 	Groups: []string{"membership"}, KeepsQuorum: true, Minimum: 3, RealNodes: true, Uses: toReformWithCuts,
 	Takes: []nemesis.Resource{nemesis.ClaimLinks, reconfig.MemberList},
 	Proof: nemesis.ProbesProof + "; the command does not take effect; after healing, the original membership is restored",
-	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-		a, leader, err := newVotersFault(ctx, s)
-		if err != nil {
-			return nil, nemesis.Skipped(err)
+})
+
+// removeAllAtOnce makes the script send its removals in one command, which no other node gets.
+func removeAllAtOnce(ctx context.Context, s *nemesis.Scene, sc *player.Scripted) error {
+	held, err := holdMembers(ctx, s)
+	if err != nil {
+		return err
+	}
+	var breach string
+	remove := func(ctx context.Context, step *player.Step) error {
+		if err := step.Proven(); err != nil {
+			return err
 		}
-		others := nemesis.Without(a.before, leader)
-		cut, outcome := nemesis.CutLinks(ctx, s.Cluster, []string{leader}, nemesis.Between([]string{leader}, others))
-		both := nemesis.Compose(s.Cluster, cut, a) // the command may still take effect after the partition heals
-		if outcome.Result != nemesis.ResultInstalled {
-			return both, outcome
+		command := reconfig.Request{Client: 1, Node: s.Leader, Alone: true, Changes: map[string]membership.Op{}}
+		for _, node := range step.Nodes {
+			command.Changes[node] = membership.Remove
 		}
-		removal := adminCommand{node: leader, alone: true, changes: changesOf(confchange.Remove, others), client: 1}
-		if a.sendCommand(ctx, islandTime, removal) == nil {
-			outcome.Breach = leader + " acknowledged the removal of all other members while it was partitioned from them"
+		ctx, cancel := context.WithTimeout(ctx, islandTime)
+		defer cancel()
+		if held.Send(ctx, command) == membership.OK {
+			breach = s.Leader + " acknowledged the removal of all other members while it was partitioned from them"
 		}
-		a.pendingUntil = time.Now().Add(pendingTime)
-		return both, outcome
-	},
+		return nil
+	}
+	sc.Own = player.Own{Active: held, Primitives: map[script.Form]player.Primitive{script.Race: remove},
+		Evidence: func(o *nemesis.Outcome) { o.Breach = breach }}
+	return nil
 }

@@ -125,9 +125,13 @@ func (p present) Ask(ctx context.Context, node string) (nemesis.Standing, error)
 	return view.Ask(ctx, node)
 }
 
-type leads string
+// leads is like present, but names a given leader.
+type leads struct {
+	present
+	leader string
+}
 
-func (l leads) Leaders(context.Context) []string { return []string{string(l)} }
+func (l leads) Leaders(context.Context) []string { return []string{l.leader} }
 
 func tryMembers(t *testing.T, c cluster.Cluster, fault nemesis.Fault) {
 	before, _ := reported(t, c)
@@ -187,8 +191,8 @@ func TestAbsenceInNamespaces(t *testing.T) {
 				if fault.Name != "amnesia" && fault.Name != "unknown-members" {
 					continue
 				}
-				before, leader := reported(t, c)
-				installed, out := fault.Install(t.Context(), c, leads(leader), rand.New(rand.NewPCG(7, 7)))
+				before, _ := reported(t, c)
+				installed, out := fault.Install(t.Context(), c, present{t, c}, rand.New(rand.NewPCG(7, 7)))
 				require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 				nodes, _ := reach(t, c)
 				leading := func() (found string) {
@@ -202,7 +206,7 @@ func TestAbsenceInNamespaces(t *testing.T) {
 				if fault.Name == "unknown-members" {
 					require.Eventually(t, func() bool { return leading() != "" }, 20*time.Second, 20*time.Millisecond)
 				} else {
-					asked := statusOf(t, nodes, out.Targets[0])
+					asked := statusOf(t, nodes, out.Links[0].From)
 					require.Len(t, asked.Configuration.Voters, 5, "it has not heard of the change")
 					require.Never(t, func() bool { return leading() != "" }, 3*time.Second, 50*time.Millisecond)
 				}

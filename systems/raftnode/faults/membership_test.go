@@ -35,6 +35,7 @@ type memberCluster struct {
 	wipes    []string
 	orders   int
 	executor []string    // how to treat the next commands ("" is normal): refused, denies, lies, loses, drops, late, busy
+	always   string      // how to treat the commands after those
 	pending  func()      // a command that will be carried out later; nil for none
 	deaf     bool        // only the leader knows the leader's configuration
 	mute     time.Time   // no node reports its status until then
@@ -64,7 +65,11 @@ func (*memberCluster) Software() cluster.Software { return software{} }
 func (e *memberCluster) Nodes() []cluster.Node {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
-	return slices.Clone(e.Present)
+	nodes := slices.Clone(e.Present)
+	for i, n := range nodes {
+		nodes[i].ClientURL = "http://" + n.ID
+	}
+	return nodes
 }
 
 func (e *memberCluster) Add(_ context.Context, name string) (n cluster.Node, err error) {
@@ -269,7 +274,7 @@ func (e *memberCluster) Change(_ context.Context, node string, changes ...confch
 		return api.ChangeAnswer{}, client.Failed(node, true, client.NotSent(errors.New("connection refused")))
 	}
 	e.orders++
-	how := ""
+	how := e.always
 	if e.orders <= len(e.executor) {
 		how = e.executor[e.orders-1]
 	}
@@ -371,7 +376,6 @@ func TestMembersChangeAndComeBack(t *testing.T) {
 						require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 						require.Equal(t, recordOf(e.config), out.Members)
 						require.NotEqual(t, before, e.voters())
-						a := in.(nemesis.Periodic)
 						switch fault.Name {
 						case "grow":
 							require.Subset(t, e.voters(), before)
@@ -396,9 +400,10 @@ func TestMembersChangeAndComeBack(t *testing.T) {
 						if fault.Name == "remove-leader" {
 							require.Equal(t, []string{"n2"}, out.Targets)
 						}
-						require.Equal(t, fault.Name == "readd", a.Rest() > 0)
-						for range 3 * min(1, max(0, int(a.Rest()))) {
-							a.Act(t.Context())
+						a, periodic := in.(nemesis.Periodic)
+						require.Equal(t, fault.Name == "readd", periodic && a.Rest() > 0)
+						if periodic {
+							act(t, in, 3)
 						}
 						cancelled, cancel := context.WithCancel(t.Context())
 						cancel()
@@ -429,6 +434,9 @@ func TestIneffectiveChangeIsNotInstalled(t *testing.T) {
 			t.Run(fault.Name+"/"+c.executor, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					e := elect(t, 5, c.executor)
+					if c.executor == "refused" {
+						e.always = c.executor
+					}
 					in, out := fault.Install(t.Context(), e, leaders{"n2"}, random(1))
 					require.Equal(t, c.want, out.Result)
 					require.NotEmpty(t, out.Reason)
@@ -436,7 +444,6 @@ func TestIneffectiveChangeIsNotInstalled(t *testing.T) {
 						require.Empty(t, e.wipes)
 						healed := in.Heal(t.Context())
 						require.Equal(t, nemesis.ResultHealed, healed.Result)
-						require.Contains(t, healed.Breach, "but a majority agrees on a membership without it")
 						require.ErrorContains(t, healed.Membership.Check(), "membership is not linearizable")
 						require.Less(t, len(healed.Membership.Requests), 10, "not every poll is recorded")
 					}
@@ -447,14 +454,56 @@ func TestIneffectiveChangeIsNotInstalled(t *testing.T) {
 	}
 }
 
-// Catches a fault that undoes a refused change, and is skipped as if nothing had happened.
-func TestARefusedChangeThatTakesEffectIsABreach(t *testing.T) {
+// Catches a fault that counts a refused change as its own, or undoes it as if nothing had happened.
+func TestARefusedChangeThatTakesEffectIsAViolation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := elect(t, 5, "denies", "")
-		_, out := named("shrink").Install(t.Context(), e, leaders{"n2"}, random(1))
-		require.Equal(t, nemesis.ResultSkipped, out.Result, out.Reason)
-		require.Contains(t, out.Breach, "membership is not linearizable")
+		e := elect(t, 5, "denies")
+		in, out := named("shrink").Install(t.Context(), e, leaders{"n2"}, random(1))
+		require.Equal(t, nemesis.ResultIndeterminate, out.Result, out.Reason)
+		require.ErrorContains(t, in.Heal(t.Context()).Membership.Check(), "membership is not linearizable")
 		e.requireAsBefore(t, 5)
+	})
+}
+
+// Catches a change of several voters that the driver splits up, so that it never tests a joint configuration with them.
+func TestSeveralVotersChangeInOneCommand(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := elect(t, 5)
+		in, out := named("swap").Install(t.Context(), e, leaders{"n2"}, random(1))
+		require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
+		require.Equal(t, 1, e.orders)
+		require.Equal(t, nemesis.ResultHealed, in.Heal(t.Context()).Result)
+	})
+}
+
+// overlapped is the view of a run in which another fault holds the processes of all nodes.
+type overlapped struct{ leaders }
+
+func (overlapped) Exclude(context.Context) (func(), error) { return func() {}, nil }
+func (overlapped) IsClaimed(string) bool                   { return true }
+
+// Catches a healing that restarts a node while another fault is recorded to keep it down.
+func TestHealingLeavesTheNodeOfAnotherFaultDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := elect(t, 5)
+		in, _ := named("remove-leader").Install(t.Context(), e, overlapped{leaders{"n2"}}, random(1))
+		require.NoError(t, e.Kill(t.Context(), "n2"))
+		require.Equal(t, nemesis.ResultNotHealed, in.Heal(t.Context()).Result)
+		require.Equal(t, "dead", e.Processes["n2"].State)
+		require.NoError(t, e.Restart(t.Context(), "n2"))
+		require.Equal(t, nemesis.ResultHealed, in.Heal(t.Context()).Result)
+	})
+}
+
+// Catches a node that is added again before it has confirmed that it is no member, and so would stay silent.
+func TestAWipedNodeIsAddedOnlyOnceItIsReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := elect(t, 5)
+		in, out := named("replace").Install(t.Context(), e, leaders{"n2"}, random(1))
+		require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
+		e.mute = time.Now().Add(2 * time.Second)
+		time.AfterFunc(time.Second, func() { require.NotContains(t, e.voters(), out.Targets[0]) })
+		require.Equal(t, nemesis.ResultHealed, in.Heal(t.Context()).Result)
 	})
 }
 
@@ -492,7 +541,8 @@ func TestAMajorityMustAdoptTheConfiguration(t *testing.T) {
 		require.Equal(t, nemesis.ResultNotHealed, healed.Result)
 		require.Contains(t, healed.Reason, "only 1 report")
 		_, out = named("grow").Install(t.Context(), e, leaders{"n1"}, random(1))
-		require.Equal(t, nemesis.ResultSkipped, out.Result)
+		require.Equal(t, nemesis.ResultIndeterminate, out.Result)
+		require.Contains(t, out.Reason, "only 1 report")
 	})
 }
 
@@ -525,16 +575,16 @@ func TestNewNodesNeedRoom(t *testing.T) {
 
 // Catches healing that trusts responses although the admin command had no effect or a node did not start.
 func TestMembersThatDoNotComeBackAreNotHealed(t *testing.T) {
-	for fault, lies := range map[string][]string{"shrink": {"", "lies", "lies", "lies"}, "replace": nil} {
+	for _, fault := range []string{"shrink", "replace"} {
 		synctest.Test(t, func(t *testing.T) {
-			e := elect(t, 5, lies...)
+			e := elect(t, 5)
 			in, out := named(fault).Install(t.Context(), e, leaders{"n1"}, random(1))
 			require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
-			if lies == nil {
-				e.Fails = []string{"add"}
+			if e.always = "lies"; fault == "replace" {
+				e.Fails, e.always = []string{"add"}, ""
 			}
 			require.Equal(t, nemesis.ResultNotHealed, in.Heal(t.Context()).Result)
-			e.Fails, e.executor = nil, nil
+			e.Fails, e.always = nil, ""
 			require.Equal(t, nemesis.ResultHealed, in.Heal(t.Context()).Result)
 			e.requireAsBefore(t, 5)
 		})
@@ -627,10 +677,12 @@ func TestRecipes(t *testing.T) {
 		})
 	}
 	synctest.Test(t, func(t *testing.T) {
-		e := elect(t, 3, "lies", "lies")
+		e := elect(t, 3)
+		e.always = "lies"
 		in, out := resize(3, 5).Install(t.Context(), e, leaders{"n1"}, random(1))
 		require.Equal(t, nemesis.ResultIndeterminate, out.Result)
 		require.Equal(t, nemesis.ResultNotHealed, in.Heal(t.Context()).Result)
+		e.always = ""
 		require.Equal(t, nemesis.ResultHealed, in.Heal(t.Context()).Result)
 		e.requireAsBefore(t, 5)
 	})
@@ -644,11 +696,13 @@ func TestHealingWaitsForPendingCommands(t *testing.T) {
 	for _, fault := range families() {
 		synctest.Test(t, func(t *testing.T) {
 			e := elect(t, 5, "late")
+			e.always = "busy"
 			impatient, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			in, out := fault.Install(impatient, e, leaders{"n2"}, random(1))
 			require.Equal(t, nemesis.ResultIndeterminate, out.Result)
 			require.True(t, e.awaits())
+			e.always = ""
 			healed := in.Heal(t.Context())
 			require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 			require.False(t, e.awaits())
@@ -682,16 +736,14 @@ func TestIsland(t *testing.T) {
 
 // Catches a fault that hits a leader which was deposed while the members were checked.
 func TestTheLeaderIsWhoeverAQuorumFollows(t *testing.T) {
-	for _, fault := range []nemesis.Fault{named("remove-leader"), isolatedRemoval} {
-		synctest.Test(t, func(t *testing.T) {
-			e := elect(t, 5)
-			e.elected = "n3"
-			in, out := fault.Install(t.Context(), e, leaders{"n2"}, random(1))
-			require.Equal(t, []string{"n3"}, out.Targets, fault.Name)
-			require.Equal(t, nemesis.ResultHealed, in.Heal(t.Context()).Result)
-			e.requireAsBefore(t, 5)
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		e := elect(t, 5)
+		e.elected = "n3"
+		in, out := isolatedRemoval.Install(t.Context(), e, leaders{"n2"}, random(1))
+		require.Equal(t, []string{"n3"}, out.Targets)
+		require.Equal(t, nemesis.ResultHealed, in.Heal(t.Context()).Result)
+		e.requireAsBefore(t, 5)
+	})
 }
 
 // Catches a voter that is partitioned with other nodes than the fault specifies, a member whose disk is wiped, a voter
@@ -709,7 +761,8 @@ func TestAbsence(t *testing.T) {
 						require.NotNil(t, in)
 					} else {
 						require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
-						away, company := out.Targets[0], out.Targets[1:]
+						away := out.Links[0].From
+						company := nemesis.Without(out.Targets, away)
 						require.Greater(t, 2*len(out.Targets), nodes,
 							"by the members that it remembers, or by those that there are, they are a majority")
 						require.Contains(t, e.voters(), away)
@@ -734,10 +787,10 @@ func TestAbsence(t *testing.T) {
 			}
 		}
 		synctest.Test(t, func(t *testing.T) {
-			e := elect(t, 5, "refused")
-			in, out := fault.Install(t.Context(), e, leaders{"n2"}, random(1))
+			e := elect(t, 5)
+			e.always = "refused"
+			_, out := fault.Install(t.Context(), e, leaders{"n2"}, random(1))
 			require.Equal(t, nemesis.ResultSkipped, out.Result)
-			require.Equal(t, nemesis.ResultHealed, in.Heal(t.Context()).Result)
 			e.requireAsBefore(t, 5)
 		})
 		synctest.Test(t, func(t *testing.T) {
@@ -772,12 +825,12 @@ func TestMessagesAreLateInPartOrAll(t *testing.T) {
 func TestALateResizeIsFinished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := elect(t, 3)
-		e.deaf = true
+		e.always = "busy"
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 		in, out := resize(3, 5).Install(ctx, e, leaders{"n1"}, random(1))
 		require.NotEqual(t, nemesis.ResultInstalled, out.Result)
-		e.deaf = false
+		e.always = ""
 		require.Equal(t, nemesis.ResultHealed, in.Heal(t.Context()).Result)
 		require.Len(t, e.voters(), 5)
 	})

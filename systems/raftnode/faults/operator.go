@@ -1,7 +1,6 @@
 package faults
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +44,9 @@ func raftnodesOf(c cluster.Cluster) raftnodes { return raftnodes{nemesis.Executo
 var connect = func(nodes []cluster.Node) (operator, error) {
 	urls := map[string]string{}
 	for _, n := range nodes {
-		urls[n.ID] = n.ClientURL
+		if n.ClientURL != "" {
+			urls[n.ID] = n.ClientURL
+		}
 	}
 	return client.New(urls, client.Options{Timeout: requestTime, DialTimeout: time.Second, ForceChanges: true})
 }
@@ -72,10 +73,8 @@ func (e *refusedError) Unwrap() error { return e.err }
 type adminSession struct {
 	raftnodes
 	leader       string    // the latest known leader, which is tried first
-	broken       string    // describes an acknowledged change that did not take effect, if any
 	pendingUntil time.Time // until then, an unanswered command may take effect; zero if there was none
 	turns        turns.Queue
-	requests     *requestLog // nil unless the session changes the members
 }
 
 // with calls do with a temporary connection to the nodes.
@@ -129,15 +128,13 @@ func (o *adminSession) agreed(ctx context.Context) (agreed raft.Configuration, e
 	err = o.tryNodes(func(nodes operator, node string) error {
 		ctx, cancel := context.WithTimeout(ctx, nemesis.ProofTime)
 		defer cancel()
-		invoked := time.Now()
 		now, err := nodes.Members(ctx, node)
 		if err != nil {
 			return err
 		}
-		if !now.Committed || now.Joint() || len(now.LearnersNext)+len(now.Promote) > 0 {
-			return errors.New("a membership change is in progress")
+		if !isFinal(now) {
+			return errChanging
 		}
-		o.requests.listed(node, invoked, now.Configuration)
 		var with, against int
 		for _, voter := range now.Voters {
 			seen, err := nodes.Configuration(ctx, string(voter))
@@ -160,127 +157,19 @@ func (o *adminSession) agreed(ctx context.Context) (agreed raft.Configuration, e
 	return agreed, err
 }
 
-// until waits, until ctx is done, for an agreed configuration that right accepts.
-func (o *adminSession) until(ctx context.Context,
-	right func(raft.Configuration) error) (agreed raft.Configuration, err error) {
+// members waits, until ctx is done, for an agreed configuration.
+func (o *adminSession) members(ctx context.Context) (agreed raft.Configuration, err error) {
 	err = nemesis.Eventually(ctx, operatorPause, func() (failure error) {
-		if agreed, failure = o.agreed(ctx); failure != nil {
-			return failure
-		}
-		return right(agreed)
+		agreed, failure = o.agreed(ctx)
+		return failure
 	})
 	return agreed, err
-}
-
-// members waits, until ctx is done, for any agreed configuration.
-func (o *adminSession) members(ctx context.Context) (raft.Configuration, error) {
-	return o.until(ctx, func(raft.Configuration) error { return nil })
-}
-
-// change requests changes in a single step, and waits until a majority has them. After a *refusedError they have no
-// effect, and after any other error they may have one. If a leader acknowledges them but they do not take effect,
-// change records a violation in o.broken.
-func (o *adminSession) change(ctx context.Context, changes []confchange.Change) (raft.Configuration, error) {
-	ctx, cancel := context.WithTimeout(ctx, orderTime)
-	defer cancel()
-	done := func(c raft.Configuration) error { return checkApplied(c, changes) }
-	for {
-		err := o.tryNodes(func(nodes operator, node string) error {
-			return o.send(ctx, nodes, adminCommand{node: node, changes: changes})
-		})
-		switch {
-		case err == nil:
-			agreed, err := o.until(ctx, done)
-			if missing := new(missingError); errors.As(err, &missing) {
-				o.broken = cmp.Or(o.broken,
-					fmt.Sprintf("a leader acknowledged %v, but a majority agrees on a membership without it: %v", changes, missing))
-			}
-			return agreed, err
-		case definite(err) && final(err):
-			return raft.Configuration{}, &refusedError{err}
-		case definite(err):
-			if !nemesis.Pause(ctx, operatorPause) {
-				return raft.Configuration{}, &refusedError{err}
-			}
-			continue
-		}
-		// There was no response. Retry only once the change can no longer take effect.
-		o.pendingUntil = time.Now().Add(pendingTime)
-		agreed, failure := o.until(ctx, func(c raft.Configuration) error {
-			if failure := checkApplied(c, changes); failure != nil && time.Now().Before(o.pendingUntil) {
-				return failure
-			}
-			return nil
-		})
-		if failure != nil || done(agreed) == nil {
-			return agreed, failure
-		}
-	}
-}
-
-// An adminCommand is one admin client's membership command.
-type adminCommand struct {
-	node    string // the node to send it to first
-	alone   bool   // do not follow redirects to other nodes
-	changes []confchange.Change
-	client  int // as in membership.Request
-}
-
-// send sends a command, and records it. No membership command takes another way.
-func (o *adminSession) send(ctx context.Context, nodes operator, c adminCommand) error {
-	invoked := time.Now()
-	_, err := nodes.Change(ctx, c.node, c.changes...)
-	o.requests.changed(c.client, c.node, invoked, c.changes, err)
-	return err
 }
 
 // settle waits until no command is pending. It returns false if ctx was done first.
 func (o *adminSession) settle(ctx context.Context) bool {
 	wait := time.Until(o.pendingUntil)
 	return o.pendingUntil.IsZero() || wait <= 0 || nemesis.Pause(ctx, wait)
-}
-
-// A missingError reports that a configuration does not reflect a change.
-type missingError struct {
-	change  confchange.Change
-	members raft.Configuration
-}
-
-func (e *missingError) Error() string {
-	return fmt.Sprintf("%q was requested, but the voters are %v and the learners %v", e.change,
-		e.members.Voters, e.members.Learners)
-}
-
-// checkApplied returns a *missingError for the first change that c does not reflect.
-func checkApplied(c raft.Configuration, changes []confchange.Change) error {
-	for _, change := range changes {
-		var shows bool
-		switch change.Op {
-		case confchange.Add, confchange.Promote:
-			shows = slices.Contains(c.Voters, change.Node)
-		case confchange.Demote, confchange.AddLearner:
-			shows = slices.Contains(c.Learners, change.Node)
-		case confchange.AddReadOnly:
-			shows = slices.Contains(c.ReadOnly, change.Node)
-		case confchange.Remove:
-			shows = !c.Contains(change.Node)
-		}
-		if !shows {
-			return &missingError{change, c}
-		}
-	}
-	return nil
-}
-
-// ready waits until the nodes can be added as members.
-func (m raftnodes) ready(ctx context.Context, ids []string) error {
-	return m.await(ctx, ids, func(s api.Status, _ uint64) error {
-		switch s.Phase {
-		case api.PhaseBlank, api.PhaseFounded, api.PhaseJoining, "":
-			return fmt.Errorf("%s is %s: %s", s.ID, s.Phase, s.Waiting)
-		}
-		return nil
-	})
 }
 
 // caughtUp waits until the nodes follow a leader and have applied everything that was committed

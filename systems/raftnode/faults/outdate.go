@@ -4,16 +4,32 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"coup/cluster"
 	"coup/nemesis"
+	"coup/nemesis/player"
+	"coup/nemesis/script"
 	"coup/raftnode/api"
 	"coup/raftnode/raft"
 )
 
-// supersededSnapshot makes the leader take a newer snapshot while it is slowly sending the previous one to a follower.
-var supersededSnapshot = nemesis.Fault{
+// supersedingTurn makes the leader take a newer snapshot while it is slowly sending the previous one to a follower.
+const supersedingTurn = `
+isolate lagging
+call compact-log on leader
+heal lagging
+begin compact-log on leader`
+
+const chooseLagging = "choose follower as lagging"
+
+var supersededSnapshot = player.Scripted{
+	Inject:  chooseLagging + supersedingTurn,
+	Held:    "wait 1s",
+	Targets: "lagging",
+	Vary:    supersedeForever,
+}.On(nemesis.Fault{
 	Name:    "superseded-snapshot",
 	Summary: "repeatedly take a newer snapshot while the leader is still sending the previous one to a follower",
 	Details: "The follower is partitioned until it needs a snapshot. Its messages are then delayed, up to a random " +
@@ -25,39 +41,34 @@ var supersededSnapshot = nemesis.Fault{
 	Uses: []nemesis.Ability{nemesis.ToBreak, nemesis.ToCut},
 	Proof: "the leader reports that it is sending the follower a snapshot both before and after it takes a newer one, " +
 		"and the follower has not received the first; after healing, all links work and no message is held",
-	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-		c := s.Cluster
-		away, err := claimFollower(ctx, c, s.View, s.Rand)
-		if err != nil {
-			return nil, nemesis.Skipped(err)
-		}
-		links := nemesis.Between([]string{away}, nemesis.Without(nemesis.IDs(c), away))
-		partition, outcome := nemesis.CutLinks(ctx, c, []string{away}, links)
-		o := &outdatedSnapshot{Partition: partition, away: away}
-		late := cluster.MessageFaults{Late: 1, Longest: nemesis.DrawTime(s.Rand, 50*time.Millisecond, 300*time.Millisecond),
-			Seed: uint64(s.Rand.IntN(1 << 30))}
-		// Delay the follower's requests for snapshot chunks.
-		slow := &messageFault{Cluster: c, breaker: c.(cluster.Breaker), faults: late, only: away}
-		// The checkers decide whether the follower catches up afterward.
-		f := nemesis.Compose(c, o.Partition, slow)
-		if outcome.Result != nemesis.ResultInstalled {
-			return f, outcome
-		}
-		if err = o.Prove(ctx, slow.set); err == nil {
-			err = o.ProveWithin(ctx, orderTime, o.turn)
-		}
-		outcome.Orders = o.done
-		f.Rests, f.Lasting = nemesis.Regularly(time.Second), true
-		f.Step = func(ctx context.Context) error {
-			ctx, cancel := context.WithTimeout(ctx, 2*commandTimeout)
-			defer cancel()
-			_ = o.turn(ctx) // after a failure the next turn may succeed
-			return nil
-		}
-		return f.Tells(func(healed *nemesis.Outcome) {
-			healed.Orders, healed.Changes = o.done, len(o.done)
-		}), outcome.Unless(err)
-	},
+})
+
+// supersedeForever leaves it to the checkers whether the follower catches up afterward.
+func supersedeForever(ctx context.Context, s *nemesis.Scene, sc *player.Scripted) error {
+	c := s.Cluster
+	away, err := claimFollower(ctx, c, s.View, s.Rand)
+	if err != nil {
+		return err
+	}
+	late := cluster.MessageFaults{Late: 1, Longest: nemesis.DrawTime(s.Rand, 50*time.Millisecond, 300*time.Millisecond),
+		Seed: uint64(s.Rand.IntN(1 << 30))}
+	o := &outdatedSnapshot{raftnodes: raftnodesOf(c), away: away,
+		slow: &messageFault{Cluster: c, breaker: c.(cluster.Breaker), faults: late, only: away}}
+	sc.Cast = map[string][]string{"lagging": {away}}
+	sc.Held = ""
+	turn := script.MustContinue(chooseLagging, "wait 1s"+supersedingTurn)
+	sc.More = func(context.Context) ([]script.Step, error) { return slices.Clone(turn), nil }
+	sc.Own = player.Own{
+		Primitives: map[script.Form]player.Primitive{script.Call: giveUpUnless(o.truncate),
+			script.BeginCall: giveUpUnless(o.supersede)},
+		Retry:    orderTime,
+		Evidence: func(installed *nemesis.Outcome) { installed.Orders = o.done },
+		Active: nemesis.Compose(c, o.slow).Tells(func(healed *nemesis.Outcome) {
+			healed.Orders = o.done
+			healed.Changes = len(o.done)
+		}),
+	}
+	return nil
 }
 
 // claimFollower picks an active follower and claims it, together with the links.
@@ -80,46 +91,53 @@ func claimFollower(ctx context.Context, c cluster.Cluster, view nemesis.View, rn
 	return "", err
 }
 
-// outdatedSnapshot is an active superseded-snapshot fault.
+// outdatedSnapshot holds the primitives of superseded-snapshot.
 type outdatedSnapshot struct {
-	*nemesis.Partition
-	away string
-	done []nemesis.Order
+	raftnodes
+	away   string
+	slow   *messageFault // delays its requests for the chunks of a snapshot
+	leader string        // that has truncated its log last
+	done   []nemesis.Order
 }
 
-// turn partitions the follower, if necessary, and truncates the leader's log until the follower needs a snapshot. It
-// then reconnects the follower, and makes the leader take a newer snapshot during the transfer.
-func (o *outdatedSnapshot) turn(ctx context.Context) error {
-	if len(o.Left) == 0 {
-		if _, err := o.Become(ctx, o.Links); err != nil {
-			return err
+// giveUpUnless returns a primitive whose failure ends only the current turn, since the next may succeed.
+func giveUpUnless(do func(context.Context) error) player.Primitive {
+	return func(ctx context.Context, _ *player.Step) error {
+		if err := do(ctx); err != nil {
+			return fmt.Errorf("%w: %w", player.ErrGiveUp, err)
 		}
+		return nil
 	}
-	return raftnodesOf(o.Cluster).reached(ctx, leading, func(t nodeReports) error {
-		leader := t.node
+}
+
+// truncate shortens the leader's log until the follower needs a snapshot.
+func (o *outdatedSnapshot) truncate(ctx context.Context) error {
+	if err := o.Prove(ctx, o.slow.set); err != nil {
+		return err
+	}
+	return o.reached(ctx, leading, func(t nodeReports) error {
+		o.leader = t.node
 		follower, known := t.statusOf[o.away]
-		if !known || leader == o.away {
+		if !known || o.leader == o.away {
 			return fmt.Errorf("%s does not respond, or is the leader", o.away)
 		}
-		if err := o.ProveWithin(ctx, commandTimeout, func(ctx context.Context) error {
-			before, err := t.Status(ctx, leader)
+		return o.ProveWithin(ctx, commandTimeout, func(ctx context.Context) error {
+			before, err := t.Status(ctx, o.leader)
 			if err != nil || before.First > follower.LastIndex+1 {
 				return err
 			}
-			if _, err = snapshotOf(ctx, t, before, leader); err == nil {
-				_, err = t.Truncate(ctx, leader)
+			if _, err = snapshotOf(ctx, t, before, o.leader); err == nil {
+				_, err = t.Truncate(ctx, o.leader)
 			}
-			return errors.Join(fmt.Errorf("the log of %s begins at %d, and %s has entries up to %d", leader, before.First, o.away,
-				follower.LastIndex), err)
-		}); err != nil {
-			return err
-		}
-		// The links are not probed, because the transfer would be over by then.
-		if err := o.Restore(ctx, o.Left); err != nil {
-			return err
-		}
-		return o.overtake(ctx, t, leader)
+			return errors.Join(fmt.Errorf("the log of %s begins at %d, and %s has entries up to %d", o.leader,
+				before.First, o.away, follower.LastIndex), err)
+		})
 	})
+}
+
+// supersede makes the leader take a newer snapshot during the transfer.
+func (o *outdatedSnapshot) supersede(ctx context.Context) error {
+	return o.with(func(nodes operator) error { return o.overtake(ctx, nodes, o.leader) })
 }
 
 // sent is the progress state that the leader reports for a follower that is receiving a snapshot.

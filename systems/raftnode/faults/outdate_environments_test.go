@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/testing/faulttest"
 	"coup/nemesis"
 	"coup/nemesis/catalogue"
 )
@@ -36,7 +35,7 @@ func TestSnapshotsAreOutdatedInNamespaces(t *testing.T) {
 		faults, err := catalogue.Parse("superseded-snapshot")
 		require.NoError(t, err)
 		require.NoError(t, faults[0].Check(c))
-		installed, out := faulttest.Journaled(faults[0]).Install(ctx, c, view, rand.New(rand.NewPCG(7, 7)))
+		installed, out := faults[0].Install(ctx, c, view, rand.New(rand.NewPCG(7, 7)))
 		require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 		require.Len(t, out.Orders, 1)
 		away := out.Targets[0]
@@ -57,7 +56,7 @@ func TestSnapshotsAreOutdatedInNamespaces(t *testing.T) {
 		healed := installed.Heal(ctx)
 		require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 		require.Greater(t, healed.Changes, 1)
-		require.GreaterOrEqual(t, len(healed.Journal), healed.Changes, "each partition has its own record")
+		require.GreaterOrEqual(t, len(healed.Parts), healed.Changes, "each partition has its own record")
 		require.False(t, late(away))
 		require.Eventually(t, func() bool {
 			s, err = view.client.Status(ctx, away)

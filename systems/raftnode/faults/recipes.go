@@ -7,10 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"coup/cluster"
 	"coup/internal/faultspec"
 	"coup/nemesis"
 	"coup/nemesis/primitive"
-	"coup/raftnode/raft"
+	"coup/nemesis/reconfig"
 )
 
 func recipes() []nemesis.Recipe {
@@ -75,81 +76,60 @@ func resize(from, to int) nemesis.Fault {
 		Class:  nemesis.ClassOther, KeepsQuorum: true,
 		Uses: []nemesis.Ability{nemesis.RoomFor(func(int) int { return to }), nemesis.ToGrow, nemesis.ToStop},
 		Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-			r := &resized{memberFault: newMemberFault(s), want: to}
-			r.stops = true
-			agreed, err := r.do(ctx)
-			outcome := nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: r.targets}
-			if err == nil {
-				outcome.Members = recordOf(agreed)
+			held, err := holdMembers(ctx, s)
+			if err != nil {
+				return nil, nemesis.Skipped(err)
 			}
-			return r, outcome.Unless(err)
+			r := &resized{raftnodes: raftnodesOf(s.Cluster), held: held}
+			members, err := r.install(ctx, s.Leader, to)
+			return r, nemesis.Outcome{Result: nemesis.ResultInstalled, Targets: r.targets, Members: members}.Unless(err)
 		},
 	}
 }
 
 // resized is an active resize step. Healing does not undo it.
 type resized struct {
-	*memberFault
-	want    int
+	raftnodes
+	held    *reconfig.Held
 	targets []string // the nodes that were added or removed
 }
 
-// do changes the cluster to the wanted size and verifies it. It is safe to call again.
-func (r *resized) do(ctx context.Context) (agreed raft.Configuration, err error) {
-	for len(r.Cluster.Nodes()) < r.want {
-		n, err := r.nodes.Add(ctx, "")
-		if err != nil {
-			return agreed, err
-		}
-		r.targets = append(r.targets, n.ID)
+// install changes the cluster to a size, and stops the surplus nodes.
+func (r *resized) install(ctx context.Context, leader string, size int) (*cluster.Members, error) {
+	followers := nemesis.Without(nemesis.IDs(r.Cluster), leader)
+	slices.Reverse(followers)
+	voters := append([]string{leader}, followers...)
+	leaving := voters[:max(0, len(voters)-size)]
+	spares, err := r.held.StartSpares(ctx, size-len(voters))
+	r.targets = slices.Concat(spares, leaving)
+	if err != nil {
+		return nil, err
 	}
-	if agreed, err = r.members(ctx); err != nil {
-		return agreed, err
+	members, err := r.held.Replace(ctx, spares, leaving)
+	r.held.Keep(nemesis.Without(nemesis.IDs(r.Cluster), leaving...))
+	if err != nil {
+		return members, err
 	}
-	leaving := r.leaving(agreed)
-	r.before = nemesis.Without(nemesis.IDs(r.Cluster), leaving...)
-	r.targets = append(r.targets, nemesis.Without(leaving, r.targets...)...)
-	return r.attempt(ctx)
-}
-
-// leaving returns the surplus nodes: non-members first, then the leader, then the newest.
-func (r *resized) leaving(c raft.Configuration) []string {
-	all := nemesis.IDs(r.Cluster)
-	rank := func(id string) int {
-		switch {
-		case !c.Contains(raft.NodeID(id)):
-			return 0
-		case id == r.leader:
-			return 1
-		}
-		return 2 + len(all) - slices.Index(all, id)
+	if kept := r.held.Heal(ctx); kept.Result != nemesis.ResultHealed {
+		return members, errors.New(kept.Reason)
 	}
-	order := slices.SortedFunc(slices.Values(all), func(a, b string) int { return rank(a) - rank(b) })
-	return order[:max(0, len(all)-r.want)]
+	return members, nil
 }
 
 // Heal implements Installed. It completes an unfinished change, and verifies that a majority agrees on the wanted
 // members and that all of them are running and have caught up.
 func (r *resized) Heal(ctx context.Context) nemesis.Outcome {
+	outcome := r.held.Heal(ctx)
+	outcome.Targets = r.targets
+	if outcome.Result != nemesis.ResultHealed {
+		return outcome
+	}
 	ctx, cancel := r.Healing(ctx)
 	defer cancel()
-	agreed, err := r.agreed(ctx)
+	voters := nemesis.IDs(r.Cluster)
+	err := r.caughtUp(ctx, voters)
 	if err == nil {
-		err = r.checkRestored(agreed)
-	}
-	if err != nil || len(agreed.Voters) != r.want || len(r.Cluster.Nodes()) != r.want {
-		if err = errors.New("an admin command is still pending"); r.settle(ctx) {
-			agreed, err = r.do(ctx)
-		}
-	}
-	outcome := nemesis.Outcome{Result: nemesis.ResultHealed, Targets: r.targets, Breach: r.broken,
-		Membership: r.requests.soFar()}
-	if err == nil {
-		outcome.Members = recordOf(agreed)
-		err = r.caughtUp(ctx, r.before)
-	}
-	if err == nil {
-		outcome.Processes, err = r.InState(ctx, r.before, "running")
+		outcome.Processes, err = r.InState(ctx, voters, "running")
 	}
 	return outcome.Unless(err)
 }

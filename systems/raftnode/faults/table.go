@@ -73,20 +73,7 @@ func own() []nemesis.Fault {
 			Details: "The fraction is chosen at random between 2% and 15%.",
 		}),
 
-		jointReconfig, supersededSnapshot,
-		absence(false, nemesis.Fault{
-			Name: "amnesia", Affects: nemesis.SomeTargets,
-			Summary: "partition a voter, wipe other nodes' disks, and connect it only to them; they must not win an election",
-			Details: "In the configuration that the voter remembers, it forms a majority with the wiped nodes. However, a " +
-				"node that lost its disk must not vote. Otherwise, they would elect a second leader alongside the leader of the " +
-				"other nodes.",
-		}),
-		absence(true, nemesis.Fault{
-			Name:    "unknown-members",
-			Summary: "partition a voter, replace others with new nodes, and connect it only to them; they must elect a leader",
-			Details: "Together they form a majority, but the voter has never heard of the new nodes. It must grant its vote " +
-				"regardless of whether the candidate is in its configuration (Raft thesis, section 4.2.3).",
-		}),
+		jointReconfig, supersededSnapshot, amnesia, unknownMembers,
 	}
 	for i, f := range all {
 		all[i] = ofRaftnode(f)

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"coup/cluster"
+	"coup/history/membership"
 	"coup/nemesis"
+	"coup/nemesis/reconfig"
 	"coup/raftnode/failpoint"
 )
 
@@ -228,20 +230,24 @@ func (s *eventFault) cause(ctx context.Context, scene *nemesis.Scene, event stri
 	c, leader := scene.Cluster, scene.Leader
 	switch {
 	case joint(event):
-		a, _, err := newVotersFault(ctx, scene)
+		members, err := holdMembers(ctx, scene)
 		if err != nil {
 			return nil, err
 		}
-		s.Parts = append(s.Parts, a)
-		a.Add = 1
-		if err := a.startNewNodes(ctx); err != nil {
+		s.Parts = append(s.Parts, members)
+		spares, err := members.StartSpares(ctx, 1)
+		if err != nil {
 			return nil, err
 		}
+		addition := reconfig.Request{Client: 1, Node: scene.Leader,
+			Changes: map[string]membership.Op{spares[0]: membership.Add}}
 		return func() error {
-			ctx, cancel := a.Healing(ctx)
+			ctx, cancel := s.By.Healing(ctx)
 			defer cancel()
-			_, err := a.change(ctx, a.additions(a.added))
-			return err
+			if members.Send(ctx, addition) == membership.Refused {
+				return errors.New("the leader refused to add a voter")
+			}
+			return members.Settle(ctx) // the new node gets its vote only after the response
 		}, nil
 	case event == becameLeader:
 		o := adminSession{raftnodes: raftnodesOf(c), leader: leader}
@@ -276,7 +282,7 @@ func (s *eventFault) abandon(ctx context.Context, why error) (nemesis.Installed,
 	if s.failed != nil {
 		why = fmt.Errorf("%w: %w", why, s.failed)
 	}
-	return nil, withViolation(nemesis.Skipped(why), undone)
+	return nil, reconfig.SkippedAfter(undone, why)
 }
 
 // startTime is how long a node that has just been restarted may take to listen.

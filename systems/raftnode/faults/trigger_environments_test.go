@@ -68,7 +68,7 @@ func tryEvent(t *testing.T, c cluster.Cluster, name string) {
 	for try := range uint64(5) {
 		_, leader = reported(t, c)
 		term := statusOf(t, nodes, leader).Term
-		installed, out = fault.Install(t.Context(), c, leads(leader), rand.New(rand.NewPCG(7, try)))
+		installed, out = fault.Install(t.Context(), c, leads{present{t, c}, leader}, rand.New(rand.NewPCG(7, try)))
 		seen = joint(t, c, leader)
 		deposed := out.Sprung != nil && out.Sprung.Term > term && name != "kill-leader@leader"
 		if out.Result == nemesis.ResultInstalled && !deposed && (seen || len(out.Sprung.Configuration.Outgoing) == 0) {
@@ -98,7 +98,7 @@ func tryAdministrators(t *testing.T, c cluster.Cluster) {
 	before, leader := reported(t, c)
 	faults, err := catalogue.Parse("joint-reconfig")
 	require.NoError(t, err)
-	installed, out := faults[0].Install(t.Context(), c, leads(leader), rand.New(rand.NewPCG(7, 7)))
+	installed, out := faults[0].Install(t.Context(), c, leads{present{t, c}, leader}, rand.New(rand.NewPCG(7, 7)))
 	require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 	for range 7 {
 		installed.(nemesis.Periodic).Act(t.Context())

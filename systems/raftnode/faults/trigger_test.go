@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/cluster"
-	"coup/internal/testing/faulttest"
 	"coup/nemesis"
 	"coup/nemesis/catalogue"
 	"coup/raftnode/actionlog"
@@ -174,7 +173,8 @@ func (h eventOperator) Change(ctx context.Context, node string,
 	h.Mu.Lock()
 	was, index, points := h.config, h.index+1, h.points[leader]
 	h.Mu.Unlock()
-	if len(h.reached) == 1 && leader != node {
+	alone := !slices.ContainsFunc(h.reached, func(n cluster.Node) bool { return n.ID != node && n.ClientURL != "" })
+	if alone && leader != node {
 		// The node is partitioned, so no other node learns of the configuration that it appends.
 		if t, err := h.at(node); err == nil {
 			next, _ := confchange.Enter(was, changes)
@@ -188,7 +188,7 @@ func (h eventOperator) Change(ctx context.Context, node string,
 	}
 	next, err := confchange.Enter(was, changes)
 	if err == nil && len(next.Promote) > 0 {
-		next, err = confchange.Enter(next, changesOf(confchange.Promote, []string{string(next.Promote[0])}))
+		next, err = confchange.Enter(next, changesOf(confchange.Promote, string(next.Promote[0])))
 	}
 	if err == nil && next.Joint() {
 		left := confchange.Leave(next)
@@ -423,7 +423,7 @@ func TestAdminCommandsConflict(t *testing.T) {
 				h := newEventCluster(t, 5)
 				fault := parsed(t, "joint-reconfig")
 				require.NoError(t, fault.Check(h))
-				in, out := faulttest.Journaled(fault).Install(t.Context(), h, leaders{"n1"}, random(seed))
+				in, out := fault.Install(t.Context(), h, leaders{"n1"}, random(seed))
 				require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 				require.Len(t, out.Targets, 3)
 				act(t, in, 63) // nine cycles of all leader faults, because all commands of a turn may be refused
@@ -432,7 +432,7 @@ func TestAdminCommandsConflict(t *testing.T) {
 				require.Empty(t, healed.Reason)
 				h.requireAsBefore(t, 5)
 				j := healed.Joint
-				require.GreaterOrEqual(t, len(healed.Journal), j.Killed+j.Cut+j.Paused+j.Deposed)
+				require.GreaterOrEqual(t, len(healed.Parts), j.Killed+j.Cut+j.Paused+j.Deposed)
 				requireProven(t, fault.Name, out, healed)
 				require.GreaterOrEqual(t, healed.Membership.Stats().OK, j.Done)
 				require.Equal(t, j.Orders, j.Done+j.Refused+j.Uncertain)
@@ -469,7 +469,7 @@ func TestWrongMembershipResponsesAreDetected(t *testing.T) {
 		{"members that nobody ordered", func(h *eventCluster) {
 			h.Mu.Lock()
 			defer h.Mu.Unlock()
-			_ = h.enter(changesOf(confchange.Demote, []string{string(h.config.Voters[len(h.config.Voters)-1])}))
+			_ = h.enter(changesOf(confchange.Demote, string(h.config.Voters[len(h.config.Voters)-1])))
 		}, nemesis.ResultHealed, "cannot produce", nil},
 		{"no kill", func(h *eventCluster) { h.Pretends = []string{"kill"} },
 			nemesis.ResultNotHealed, "it was never killed", nil},
@@ -505,8 +505,8 @@ func TestWrongMembershipResponsesAreDetected(t *testing.T) {
 func TestLineage(t *testing.T) {
 	voters := func(names ...raft.NodeID) raft.Configuration { return raft.Configuration{Voters: names} }
 	add := func(n raft.NodeID) []confchange.Change { return []confchange.Change{{Op: confchange.Add, Node: n}} }
-	remove := func(n string) []confchange.Change { return changesOf(confchange.Remove, []string{n}) }
-	demote := func(n string) []confchange.Change { return changesOf(confchange.Demote, []string{n}) }
+	remove := func(n string) []confchange.Change { return changesOf(confchange.Remove, n) }
+	demote := func(n string) []confchange.Change { return changesOf(confchange.Demote, n) }
 	type all = [][]confchange.Change
 	three := voters("n1", "n2", "n3")
 	for _, c := range []struct {

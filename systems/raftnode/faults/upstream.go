@@ -2,21 +2,32 @@ package faults
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"coup/cluster"
 	"coup/internal/catchup"
 	"coup/nemesis"
-	"coup/nemesis/primitive"
+	"coup/nemesis/player"
+	"coup/nemesis/reconfig"
+	"coup/nemesis/script"
 	"coup/raftnode/api"
-	"coup/raftnode/raft/confchange"
 )
 
-// switchUpstream adds a read-only peer and repeatedly kills its upstream node or cuts the links
-// between the two. The peer must switch to another upstream and keep replicating.
-var switchUpstream = nemesis.Fault{
+// The parts of the script of switch-upstream.
+const (
+	addPeer         = "start spare node as peer; add peer without vote\n"
+	killUpstream    = "choose any as upstream; crash upstream; wait until peer caught up\n"
+	cutUpstream     = "choose any as upstream; cut upstream from peer; wait until peer caught up\n"
+	restoreUpstream = "wait 300ms to 1500ms; start upstream; heal"
+)
+
+var switchUpstream = player.Scripted{
+	Inject:  addPeer + killUpstream,
+	Held:    restoreUpstream,
+	Targets: "peer",
+	Vary:    switchForever,
+}.On(nemesis.Fault{
 	Name:    "switch-upstream",
 	Summary: "add a read-only peer, and repeatedly kill its upstream or partition the two; it must switch upstreams",
 	Details: "The peer serves only stale reads, which no workload requests. It redirects clients to the leader.",
@@ -28,87 +39,109 @@ var switchUpstream = nemesis.Fault{
 	Takes: nemesis.ClaimEverything, // it may kill any node, or cut any of its links
 	Proof: "each time, the peer reports a different upstream and catches up; after healing, the original membership is " +
 		"restored",
-	Do: func(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
-		a, _, err := newVotersFault(ctx, s)
-		if err != nil {
-			return nil, nemesis.Skipped(err)
-		}
-		r := &upstreamFault{memberFault: a, scene: s, kills: s.Rand.IntN(2) == 0}
-		f := nemesis.Compose(s.Cluster).Then(func(ctx context.Context, _ *nemesis.Outcome) error { return r.taken.End(ctx) })
-		f.Parts = append(f.Parts, a)
-		f.Tells(func(healed *nemesis.Outcome) {
-			healed.Orders, healed.Changes = r.moves, len(r.moves)
-		})
-		f.Rests, f.Lasting, f.Step = nemesis.DrawRhythm(s.Rand).Ups, true, r.move
-		outcome := nemesis.Outcome{Result: nemesis.ResultInstalled}
-		if outcome.Members, err = r.join(ctx); err == nil {
-			err = r.move(ctx)
-		}
-		outcome.Targets, outcome.Orders = a.added, r.moves
-		r.moves = nil
-		return f, unlessRefused(ctx, f, outcome, err)
-	},
+})
+
+// readOnlyPeer holds the primitives of switch-upstream.
+type readOnlyPeer struct {
+	raftnodes
+	scene   *nemesis.Scene
+	held    *reconfig.Held
+	id      string
+	members *cluster.Members // once it has been added
+	kills   bool             // the next upstream is killed instead of partitioned
+	before  api.Status       // the peer's, before it lost its upstream
+	moves   []nemesis.Order  // the switches that have not been reported
 }
 
-// upstreamFault is an active switch-upstream fault.
-type upstreamFault struct {
-	*memberFault
-	scene *nemesis.Scene
-	peer  string
-	taken nemesis.Successive // the active fault on the previous upstream
-	kills bool               // kill the next upstream instead of partitioning it; alternates
-	moves []nemesis.Order    // the upstream switches after the first
-}
-
-// join starts a new node and makes it a read-only peer.
-func (r *upstreamFault) join(ctx context.Context) (*cluster.Members, error) {
-	n, err := r.Cluster.(cluster.ReadOnlyStarter).AddReadOnly(ctx)
-	if err != nil {
-		return nil, err
-	}
-	r.peer, r.added = n.ID, []string{n.ID}
-	if err := r.ready(ctx, r.added); err != nil {
-		return nil, err
-	}
-	changes := r.additions(r.added)
-	changes[0].Op = confchange.AddReadOnly
-	agreed, err := r.change(ctx, changes)
-	return recordOf(agreed), err
-}
-
-// move takes away the peer's upstream. It verifies that the peer switches to another one and applies everything that
-// was committed by then.
-func (r *upstreamFault) move(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, orderTime)
-	defer cancel()
-	if err := r.taken.End(ctx); err != nil {
-		return err
-	}
-	if err := r.scene.RestartExitedLeaders(ctx); err != nil {
-		return err
-	}
-	nodes, err := connect(r.Cluster.Nodes())
+func switchForever(ctx context.Context, s *nemesis.Scene, sc *player.Scripted) error {
+	held, err := holdMembers(ctx, s)
 	if err != nil {
 		return err
 	}
-	defer nodes.Close()
-	before, err := awaitStatus(ctx, nodes, r.peer, func(s api.Status) error {
+	p := &readOnlyPeer{raftnodes: raftnodesOf(s.Cluster), scene: s, held: held, kills: s.Rand.IntN(2) == 0}
+	sc.Inject = addPeer + p.nextLoss(ctx)
+	sc.More = p.nextTurn
+	sc.Own = player.Own{
+		Primitives: map[script.Form]player.Primitive{script.StartSpare: p.start, script.AddLearner: p.add,
+			script.Choose: p.findUpstream, script.AwaitCatchUp: p.awaitSwitch},
+		Evidence: func(o *nemesis.Outcome) {
+			o.Members = p.members
+			o.Orders = p.moves
+			p.moves = nil
+		},
+		Active: nemesis.Compose(s.Cluster, held).Tells(func(healed *nemesis.Outcome) {
+			healed.Orders = p.moves
+			healed.Changes = len(p.moves)
+		}),
+	}
+	return nil
+}
+
+// nextLoss alternates between the two ways to lose the upstream. It kills none while a voter is down, because the peer
+// cannot catch up without a quorum.
+func (p *readOnlyPeer) nextLoss(ctx context.Context) string {
+	isDown := func(id string) bool {
+		process, err := p.Process(ctx, id)
+		return err == nil && process.State == "dead"
+	}
+	kill := p.kills && !slices.ContainsFunc(nemesis.IDs(p.Cluster), isDown)
+	p.kills = !kill
+	if kill {
+		return killUpstream
+	}
+	return cutUpstream
+}
+
+func (p *readOnlyPeer) nextTurn(ctx context.Context) ([]script.Step, error) {
+	if err := p.scene.RestartExitedLeaders(ctx); err != nil {
+		return nil, err
+	}
+	return script.MustContinue(addPeer, p.nextLoss(ctx)+restoreUpstream), nil
+}
+
+func (p *readOnlyPeer) start(ctx context.Context, step *player.Step) (err error) {
+	if p.id, err = p.held.StartReadOnly(ctx); p.id != "" {
+		step.Nodes = []string{p.id}
+	}
+	return err
+}
+
+func (p *readOnlyPeer) add(ctx context.Context, step *player.Step) (err error) {
+	p.members, err = p.held.MakeLearners(ctx, step.Nodes)
+	return err
+}
+
+// awaitPeer waits until right accepts the peer's status, given the highest commit index at the start.
+func (p *readOnlyPeer) awaitPeer(ctx context.Context, right func(api.Status, uint64) error) (last api.Status, _ error) {
+	err := p.await(ctx, []string{p.id}, func(s api.Status, committed uint64) error {
+		last = s
+		return right(s, committed)
+	})
+	return last, err
+}
+
+func (p *readOnlyPeer) findUpstream(ctx context.Context, step *player.Step) (err error) {
+	p.before, err = p.awaitPeer(ctx, func(s api.Status, _ uint64) error {
 		if s.Upstream == "" {
-			return fmt.Errorf("%s reports no upstream", r.peer)
+			return fmt.Errorf("%s reports no upstream", p.id)
 		}
 		return nil
 	})
-	if err != nil {
+	if err == nil {
+		step.Nodes = []string{string(p.before.Upstream)}
+	}
+	return err
+}
+
+// awaitSwitch verifies that the peer finds another upstream, and applies everything that was committed by then.
+func (p *readOnlyPeer) awaitSwitch(ctx context.Context, step *player.Step) error {
+	if err := step.Proven(); err != nil {
 		return err
 	}
-	was := string(before.Upstream)
-	if err := r.disableUpstream(ctx, was); err != nil {
-		return err
-	}
-	committed := highestCommit(r.statuses(ctx, nodes))
-	after, err := awaitStatus(ctx, nodes, r.peer, func(s api.Status) error {
-		if s.Upstream == "" || string(s.Upstream) == was || !catchup.Target(committed).Reached(s.Applied) {
-			return fmt.Errorf("%s lost its upstream %s; now its upstream is %q, and it has applied %d of %d", r.peer, was,
+	lost := p.before.Upstream
+	after, err := p.awaitPeer(ctx, func(s api.Status, committed uint64) error {
+		if s.Upstream == "" || s.Upstream == lost || !catchup.Target(committed).Reached(s.Applied) {
+			return fmt.Errorf("%s lost its upstream %s; now its upstream is %q, and it has applied %d of %d", p.id, lost,
 				s.Upstream, s.Applied, committed)
 		}
 		return nil
@@ -116,29 +149,7 @@ func (r *upstreamFault) move(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.moves = append(r.moves, nemesis.Order{Node: r.peer, From: was, To: string(after.Upstream), What: "applied",
-		Before: before.Applied, After: after.Applied})
-	return nil
-}
-
-// disableUpstream alternates between killing the upstream and cutting its links to the peer. It kills none while a
-// voter is down, because the peer cannot catch up without a quorum.
-func (r *upstreamFault) disableUpstream(ctx context.Context, upstream string) error {
-	isDown := func(id string) bool {
-		process, err := r.Process(ctx, id)
-		return err == nil && process.State == "dead"
-	}
-	kill := r.kills && !slices.ContainsFunc(r.before, isDown)
-	r.kills = !kill
-	var outcome nemesis.Outcome
-	if kill {
-		r.taken.Now, outcome = primitive.Killing.Hit(ctx, r.Cluster, []string{upstream})
-	} else {
-		links := nemesis.Between([]string{upstream}, []string{r.peer})
-		r.taken.Now, outcome = nemesis.CutLinks(ctx, r.Cluster, []string{upstream}, links)
-	}
-	if outcome.Result != nemesis.ResultInstalled {
-		return errors.New(outcome.Reason)
-	}
+	p.moves = append(p.moves, nemesis.Order{Node: p.id, From: string(lost), To: string(after.Upstream), What: "applied",
+		Before: p.before.Applied, After: after.Applied})
 	return nil
 }

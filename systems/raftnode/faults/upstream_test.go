@@ -2,12 +2,11 @@ package faults
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"coup/internal/judge/proof"
-	"coup/internal/testing/faulttest"
 	"coup/nemesis"
 
 	"github.com/stretchr/testify/require"
@@ -23,7 +22,7 @@ func TestReadOnlyPeerSwitchesUpstream(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					e := elect(t, 3, executor...)
 					require.NoError(t, switchUpstream.Check(e))
-					in, out := faulttest.Journaled(switchUpstream).Install(t.Context(), e, leaders{"n1"}, random(seed))
+					in, out := switchUpstream.Install(t.Context(), e, leaders{"n1"}, random(seed))
 					require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 					require.Equal(t, []string{"n4"}, out.Targets)
 					require.Equal(t, "n4", string(out.Members.ReadOnly[0]))
@@ -51,7 +50,7 @@ func TestReadOnlyPeerSwitchesUpstream(t *testing.T) {
 					require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
 					require.Empty(t, healed.Reason)
 					require.Len(t, healed.Orders, 3)
-					require.Len(t, healed.Journal, 5, "each kill and partition has its own record, and the dismissal")
+					require.Len(t, healed.Parts, 4, "each kill and partition has its own record")
 					requireProven(t, "switch-upstream", out, healed)
 					e.requireAsBefore(t, 3)
 					require.Empty(t, e.config.ReadOnly)
@@ -111,14 +110,18 @@ func TestUnchangedUpstreamIsDetected(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				seed := drawing(t, c.lies != "kill")
 				e := elect(t, 3, c.executor)
+				if c.executor == "refused" {
+					e.always = c.executor
+				}
 				e.lying, e.Pretends = []string{c.lying}, []string{c.lies}
 				in, out := switchUpstream.Install(t.Context(), e, leaders{"n1"}, random(seed))
 				require.Equal(t, c.install, out.Result, out.Reason)
 				if c.install != nemesis.ResultInstalled {
 					require.NotEmpty(t, out.Reason)
 				}
-				e.lying = nil
-				require.Equal(t, c.heal, in.Heal(t.Context()).Result)
+				if e.lying = nil; in != nil {
+					require.Equal(t, c.heal, in.Heal(t.Context()).Result)
+				}
 			})
 		})
 	}
@@ -143,7 +146,7 @@ func drawing(t *testing.T, cut bool) uint64 {
 // requireProven requires that the evidence of a fault supports it, and that each of its parts was proven and healed.
 func requireProven(t *testing.T, name string, installed, healed nemesis.Outcome) {
 	t.Helper()
-	for _, a := range slices.Concat(healed.Parts, healed.Journal) {
+	for _, a := range (nemesis.Event{Outcome: healed}).PartActions() {
 		require.Equal(t, nemesis.ResultInstalled, a.Install.Result, a.Install.Reason)
 		require.Equal(t, nemesis.ResultHealed, a.Heal.Result, a.Heal.Reason)
 	}
@@ -151,5 +154,5 @@ func requireProven(t *testing.T, name string, installed, healed nemesis.Outcome)
 		require.NoError(t, healed.Membership.Check())
 	}
 	require.Empty(t, proof.Examine([]nemesis.Event{{ID: 1, Fault: name, Phase: nemesis.Install, Outcome: installed},
-		{ID: 1, Fault: name, Phase: nemesis.Heal, Outcome: healed}}, proof.Run{}))
+		{ID: 1, Fault: name, Phase: nemesis.Heal, End: time.Hour, Outcome: healed}}, proof.Run{}))
 }

@@ -104,7 +104,8 @@ func performing(m *maintenance.Operation, s nemesis.Scenario, sc player.Scripted
 const (
 	firstCall = "call $op on any as called; choose any as second"
 	oneCall   = "call $op on called"
-	twoCalls  = "begin $op on second; call $op on called"
+	twoCalls  = "call $op on called+second"
+	sameTwice = "begin $op on called; call $op on called" // if no second node has the operation's role
 )
 
 // underLoad fills in f as a fault that alternates between two calls at once and a single one.
@@ -115,12 +116,9 @@ func underLoad(m *maintenance.Operation, f nemesis.Fault) nemesis.Fault {
 	f.Do = func(ctx context.Context, scene *nemesis.Scene) (nemesis.Installed, nemesis.Outcome) {
 		r := m.Prepare(ctx, scene)
 		calls := &loadCalls{Caller: r, rest: rest}
-		sc := player.Scripted{Inject: firstCall, Caller: r, More: calls.next, Targets: "called",
-			Cast: map[string][]string{"called": r.Order()[:1]}}
+		sc := player.Scripted{Inject: firstCall, Caller: r, More: calls.next, Cast: map[string][]string{"called": r.Order()[:1]}}
 		sc.Own.Primitives = map[script.Form]player.Primitive{script.Choose: calls.chooseSecond}
-		sc.Own.Evidence = func(o *nemesis.Outcome) {
-			o.Targets = slices.Compact(slices.Sorted(slices.Values(slices.Concat(o.Targets, calls.second))))
-		}
+		sc.Own.Evidence = func(o *nemesis.Outcome) { o.Targets = slices.Sorted(slices.Values(calls.nodes)) }
 		active, outcome := performing(m, nemesis.UnderLoad, sc, f).Do(ctx, scene)
 		return r.Confirming(active, outcome, func() time.Time { return calls.last })
 	}
@@ -131,7 +129,7 @@ func underLoad(m *maintenance.Operation, f nemesis.Fault) nemesis.Fault {
 type loadCalls struct {
 	*maintenance.Caller
 	rest   string
-	second []string  // the node of the second call
+	nodes  []string  // the one or two that are called
 	rested bool      // the previous step was rest
 	called bool      // the previous steps were calls
 	turn   int       // how often they were
@@ -140,14 +138,15 @@ type loadCalls struct {
 
 // chooseSecond selects a second node with the operation's role, or else the first again.
 func (c *loadCalls) chooseSecond(ctx context.Context, step *player.Step) error {
-	c.second = c.Second(ctx)
+	c.nodes = c.FirstTwo(ctx)
 	c.called = true
-	step.Nodes = c.second
+	step.Nodes = c.nodes[len(c.nodes)-1:]
 	return nil
 }
 
 func (c *loadCalls) next(context.Context) ([]script.Step, error) {
 	if c.called {
+		c.Running.Wait()
 		c.last = time.Now()
 	}
 	// Without a write, further calls could turn short interruptions into an outage, or excuse a real one.
@@ -158,6 +157,9 @@ func (c *loadCalls) next(context.Context) ([]script.Step, error) {
 	if c.called {
 		c.turn++
 		text = []string{oneCall, twoCalls}[c.turn%2]
+	}
+	if text == twoCalls && len(c.nodes) == 1 {
+		text = sameTwice
 	}
 	naming := strings.NewReplacer("$op", c.Name)
 	return script.MustContinue(naming.Replace(firstCall), naming.Replace(text)), nil

@@ -103,13 +103,13 @@ func (r *Caller) choose(ctx context.Context, n int) (nodes []string) {
 	return nodes[:min(n, len(nodes))]
 }
 
-// Second returns the second node that has the operation's role, or the first if no other has.
-func (r *Caller) Second(ctx context.Context) []string {
-	nodes := r.choose(ctx, 2)
-	if len(nodes) == 0 {
-		return r.Order()[:1]
+// FirstTwo follows [Caller.Complete]. It returns the first two nodes that have the operation's role, or at least one.
+func (r *Caller) FirstTwo(ctx context.Context) []string {
+	if r.On == nemesis.RoleLeader { // the call may have moved the leadership
+		return r.called
 	}
-	return nodes[len(nodes)-1:]
+	others := nemesis.Without(r.choose(ctx, 2), r.called...)
+	return slices.Concat(r.called, others[:min(1, len(others))])
 }
 
 func (r *Caller) now() time.Duration {

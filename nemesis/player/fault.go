@@ -128,7 +128,7 @@ func canPlay(s script.Script, c cluster.Cluster) error {
 	}
 	for _, step := range s.Steps {
 		if err := canTake(step.Form, c); err != nil {
-			return fmt.Errorf("the step %q needs %w", step, err)
+			return fmt.Errorf("%s has the step %q, which needs %w", ScriptFault, step, err)
 		}
 	}
 	if cluster.TraitsOf(c).Attached != nil && s.Has(script.Exits...) && s.Has(script.Partitions...) {

@@ -69,6 +69,8 @@ type adminClients struct {
 	// leaderLists means that only the leader lists the members, so that the errors of other nodes do not matter.
 	leaderLists bool
 	setting     setting
+	// setAside, if not nil, gets each violation, so that it does not end the requests.
+	setAside func(error)
 
 	mu           sync.Mutex
 	history      membership.History
@@ -439,6 +441,10 @@ func (a *adminClients) settle(ctx context.Context) error {
 			if listing.Consistency == membership.Linearizable && a.violation == nil {
 				a.violation = a.history.Check()
 			}
+		}
+		if a.setAside != nil && a.violation != nil {
+			a.setAside(a.violation)
+			a.violation = nil
 		}
 		a.config, a.settled = *listing.Listed, true
 		return nil

@@ -56,8 +56,14 @@ func (r *reconfiguration) replaceAtOnce(ctx context.Context, add, remove []strin
 			changes = append(changes, change{membership.Remove, id})
 		}
 	}
-	if len(changes) > 1 && r.features.Replaces && !r.stopsWhenRemoved() {
-		_ = r.sendToVoters(ctx, changes...) // the history has the outcome
+	if len(changes) < 2 || !r.features.Replaces || r.stopsWhenRemoved() {
+		return
+	}
+	const tries = 5 // a refusal may only mean that there is no leader yet
+	for range tries {
+		if ResultOf(r.sendToVoters(ctx, changes...)) != membership.Refused || !nemesis.Pause(ctx, nemesis.ProofPause) {
+			return
+		}
 	}
 }
 

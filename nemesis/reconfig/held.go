@@ -200,6 +200,7 @@ func (h *Held) Heal(ctx context.Context) nemesis.Outcome {
 	defer cancel()
 	r.include(h.removed...)
 	r.spared = nil
+	r.restoring = false
 	outcome := nemesis.Outcome{Result: nemesis.ResultHealed, Targets: h.Targets()}
 	err := r.untilStalled(ctx, h.restoreStep)
 	if err == nil {
@@ -218,6 +219,7 @@ func (h *Held) Heal(ctx context.Context) nemesis.Outcome {
 }
 
 // restoreStep first restarts the removed nodes that keep their data, because a system may add only a node that runs.
+// The first of an attempt asks for all changes at once.
 func (h *Held) restoreStep(ctx context.Context) error {
 	r := h.r
 	for _, id := range h.removed {
@@ -226,6 +228,10 @@ func (h *Held) restoreStep(ctx context.Context) error {
 				return err
 			}
 		}
+	}
+	if r.settled && !r.restoring && !r.mayStillChange() && len(r.offline)+len(r.unready) == 0 {
+		r.restoring = true
+		r.replaceAtOnce(ctx, r.original, nemesis.Without(r.config.Voters, r.original...))
 	}
 	return r.restoreStep(ctx)
 }

@@ -68,7 +68,7 @@ func TestEveryRequestOfAHeldChangeIsChecked(t *testing.T) {
 						h := s.requireRestored(fault.Name, seed)
 						require.NoError(t, h.Check())
 						unsent := func(r membership.Request) bool {
-							return r.Op == membership.List || r.Op == membership.Join
+							return r.Op == membership.List || r.Op == membership.Join || r.Continued
 						}
 						require.Len(t, slices.DeleteFunc(slices.Clone(h.Requests), unsent), received)
 					})

@@ -38,6 +38,8 @@ type RemovalResult struct {
 	Stops bool // it exited, or did not rejoin with its data
 	// FailedRejoin describes the failure if the node had neither exited nor closed, so that it may be a bug.
 	FailedRejoin string
+	// WrongListing describes the first listing that the requests did not explain. That says nothing about the node.
+	WrongListing string
 }
 
 // A RemovalLearner is software that may leave it to coup to find out whether a removed node stops for good.
@@ -114,7 +116,7 @@ func TryMembership(ctx context.Context, c cluster.Cluster, view nemesis.View, th
 	}
 	asLearner := thorough && t.features.Learners
 	works := t.tryStart(ctx) && (!asLearner || t.tryAdding(ctx, membership.AddLearner)) && t.tryVoter(ctx) &&
-		(!thorough || t.tryRoles(ctx)) && t.tryRemoval(ctx)
+		(!thorough || t.tryRoles(ctx)) && t.tryRemoval(ctx, thorough)
 	if t.unhealed != nil {
 		return t.unhealed
 	}
@@ -336,7 +338,12 @@ func (t *trial) tryRoles(ctx context.Context) bool {
 }
 
 // tryRemoval removes the spare node, and compares what it does then with what the system declares.
-func (t *trial) tryRemoval(ctx context.Context) bool {
+// Unless it is thorough, it goes on after a wrong listing, because the run's faults can record that as a violation.
+func (t *trial) tryRemoval(ctx context.Context, thorough bool) bool {
+	var wrongListing error
+	if !thorough && !t.stopsWhenRemoved() {
+		t.setAside = func(violation error) { wrongListing = cmp.Or(wrongListing, violation) }
+	}
 	bounded, cancel := context.WithTimeout(ctx, trialTime+2*t.failover)
 	defer cancel()
 	removed := func(c membership.Config) bool { return !c.Contains(t.spare) }
@@ -351,6 +358,7 @@ func (t *trial) tryRemoval(ctx context.Context) bool {
 		return t.checkFarewell() && t.tryRejoining(ctx)
 	}
 	result, detail := t.observeRemoval(ctx)
+	result.WrongListing = nemesis.ErrorText(wrongListing)
 	if t.learner != nil && ctx.Err() == nil {
 		t.learner.LearnRemoval(result)
 	}

@@ -410,3 +410,32 @@ func TestATrialSoonAddsAFirstNodeThatIsSilentUntilThen(t *testing.T) {
 		require.Less(t, latest.Sub(previous), checker.MaxGap/2, "in virtual time")
 	})
 }
+
+// Catches a trial that concludes from one stale listing that removed nodes stop, or that forgets that listing.
+func TestAWrongListingDoesNotEndATrial(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newMemberStore(t, 3, "linearizable", "", 1)
+		c := learningStore{memberStore: s, system: &learningSystem{Server: s.server}}
+		var staleUntil atomic.Pointer[time.Time]
+		staleUntil.Store(new(time.Time))
+		remove := s.server.Membership.Remove
+		s.server.Membership.Remove = func(ctx context.Context, at, member cluster.Node) error {
+			if staleUntil.Load().IsZero() {
+				staleUntil.Store(new(time.Now().Add(time.Second)))
+			}
+			return remove(ctx, at, member)
+		}
+		s.server.Membership.List = func(ctx context.Context, at cluster.Node) ([]string, []string, error) {
+			voters, learners, err := s.list(ctx, at)
+			if time.Now().Before(*staleUntil.Load()) {
+				return []string{"n1", "n2", "n3", "n4"}, nil, nil
+			}
+			return voters, learners, err
+		}
+		require.NoError(t, reconfig.TryMembership(t.Context(), c, c, false, func(step reconfig.TrialStep) {
+			require.Empty(t, step.Remedy, "%s: %s", step.Name, step.Detail)
+		}))
+		require.False(t, c.system.LearnedRemoval().Stops)
+		require.Contains(t, c.system.LearnedRemoval().WrongListing, "membership is not linearizable")
+	})
+}

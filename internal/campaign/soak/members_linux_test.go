@@ -2,6 +2,7 @@ package soak
 
 import (
 	"context"
+	"errors"
 	"io/fs"
 	"net"
 	"os"
@@ -19,8 +20,6 @@ import (
 	"coup/cluster/netns"
 	"coup/internal/run/runner"
 	"coup/internal/testing/fakenode"
-	"coup/nemesis"
-	"coup/nemesis/reconfig"
 	"coup/systems/inprocess"
 )
 
@@ -101,7 +100,10 @@ func TestASoakOutlasts500MembersInNamespaces(t *testing.T) {
 				require.NoError(t, err)
 				require.NotContains(t, added, node.ID)
 				added[node.ID] = true
-				require.NoError(t, reconfig.Dismiss(ctx, nemesis.Executor{Cluster: c}, node.ID, c.(cluster.Killer).Kill, i%2 == 0))
+				if err := c.(cluster.Killer).Kill(ctx, node.ID); !errors.Is(err, os.ErrProcessDone) {
+					require.NoError(t, err)
+				}
+				require.NoError(t, c.(cluster.Grower).Remove(ctx, node.ID, i%2 == 0))
 			}
 			t.Log(len(added), used[len(used)-1])
 		},

@@ -340,7 +340,8 @@ func (s *injector) install(l *lane, fault nemesis.Fault, planned nemesis.Planned
 		if event.Result == nemesis.ResultSkipped {
 			s.skipped = event
 			s.claims.release(l.Class)
-			if event.Breach == "" && s.schedule.Retry(l.Lane, l.since, i.End) {
+			foundNothing := event.Breach == "" && len(event.DroppedChanges) == 0
+			if foundNothing && s.schedule.Retry(l.Lane, l.since, i.End) {
 				return
 			}
 			s.claims.giveUp(l.Class)

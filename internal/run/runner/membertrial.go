@@ -27,6 +27,10 @@ const noteRemovalStops = "A removed node exits or does not rejoin with its data,
 const hintFailedRejoin = "If it should rejoin, this is a bug. If a removed node stops for good, set " +
 	"membership.removed_log to what it logs."
 
+const hintWrongListing = "If the client returns only once a change is committed, this is a bug."
+
+const waiveMembership = "delete the table `[membership]` from the system file"
+
 // tryMembership tries the membership requests, and finds out what a removed node does. If they do not work, the run
 // goes on without its faults, and cannot pass. tryMembership reports whether the run has anything left to do.
 func (r *running) tryMembership(l *loop) bool {
@@ -52,7 +56,7 @@ func (r *running) tryMembership(l *loop) bool {
 		l.failed(stepTrial, diagnosis, begun)
 		r.info.Findings = append(r.info.Findings, record.Reason{Verdict: record.Inconclusive, Checker: NameRun,
 			Text:   "Membership was not tested, because " + diagnosis,
-			Waiver: "delete the table `[membership]` from the system file"})
+			Waiver: waiveMembership})
 		r.brokenMembership = true
 	case err == nil:
 		l.done(stepTrial, last.Detail, begun)
@@ -111,11 +115,16 @@ func (r *running) playableFaults(o Options) []nemesis.Fault {
 func changesMembers(f nemesis.Fault) bool { return f.Class == nemesis.ClassMembership }
 
 // reportRemoval records what follows from the behavior of removed nodes, even if the trial of another cluster found it:
-// a rejoin that failed without an explanation, and the faults that are ruled out.
+// a rejoin that failed without an explanation, a wrong listing, and the faults that are ruled out.
 func (r *running) reportRemoval() {
 	if failure := reconfig.LearnedRemoval(r.cluster).FailedRejoin; failure != "" {
 		r.info.Findings = append(r.info.Findings, record.Reason{Verdict: record.Inconclusive, Checker: NameRun,
 			Doubt: doubt.FailedRejoin, Text: "Without any fault, " + failure + ".", Hint: hintFailedRejoin})
+	}
+	if wrong := reconfig.LearnedRemoval(r.cluster).WrongListing; wrong != "" {
+		r.info.Findings = append(r.info.Findings, record.Reason{Verdict: record.Inconclusive, Checker: NameRun,
+			Text: "In a trial of remove-member without any fault, " + wrong + ".", Hint: hintWrongListing,
+			Waiver: waiveMembership})
 	}
 	testsMembership := slices.ContainsFunc(r.Faults,
 		func(f nemesis.Fault) bool { return changesMembers(f) && !reconfig.RuledOut(f, r.cluster) })

@@ -52,6 +52,14 @@ func TestAFailedRejoinIsADoubtThatCanBeAccepted(t *testing.T) {
 	require.True(t, doubt.Acceptable(r.info.Findings[0].Doubt))
 }
 
+func TestAWrongListingInATrialKeepsARunFromPassing(t *testing.T) {
+	r := afterTrial(reconfig.RemovalResult{WrongListing: "n2 listed n4"}, Options{}, "readd")
+	require.Len(t, r.info.Findings, 1)
+	require.Equal(t, record.Inconclusive, r.info.Findings[0].Verdict)
+	require.Contains(t, r.info.Findings[0].Text, "n2 listed n4")
+	require.Empty(t, r.info.Scope.Skipped)
+}
+
 func TestOnlyAFaultOfAGroupMayBeRuledOut(t *testing.T) {
 	stops := reconfig.RemovalResult{Stops: true}
 	r := afterTrial(stops, Options{}, "grow", "readd")

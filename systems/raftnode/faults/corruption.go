@@ -265,7 +265,12 @@ func oldCopy(ctx context.Context, s *nemesis.Scene) (nemesis.Installed, nemesis.
 	err = o.outdate(ctx, &outcome)
 	revive := func(ctx context.Context, _ *nemesis.Outcome) error {
 		if o.half {
-			return o.held.Wipe(ctx, o.node)
+			err := o.held.Wipe(ctx, o.node)
+			o.half = err != nil
+			return err
+		}
+		if !slices.Contains(nemesis.IDs(o.Cluster), o.node) { // an earlier attempt has wiped it
+			return nil
 		}
 		return o.Revive(ctx, o.node)
 	}

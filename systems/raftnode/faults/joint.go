@@ -198,7 +198,9 @@ func (r *reconfigurer) race(ctx context.Context, step *player.Step) error {
 func (r *reconfigurer) succeed(ctx context.Context, step *player.Step) error {
 	others := nemesis.Without(nemesis.IDs(r.Cluster), r.suspended.node)
 	unproven := step.Proven()
-	if unproven == nil && time.Now().Before(r.suspended.until) {
+	state, _ := r.Process(ctx, r.suspended.node) // a pause that fails does not end the script
+	missed := r.turn.steps == pauseSuspended && state.State != "paused"
+	if unproven == nil && !missed && time.Now().Before(r.suspended.until) {
 		r.count(r.turn, r.witness(ctx, others))
 	} else {
 		r.tally.Late++

@@ -473,6 +473,7 @@ func TestSeveralVotersChangeInOneCommand(t *testing.T) {
 		require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 		require.Equal(t, 1, e.orders)
 		require.Equal(t, nemesis.ResultHealed, in.Heal(t.Context()).Result)
+		require.Equal(t, 2, e.orders)
 	})
 }
 

@@ -244,8 +244,14 @@ func (s *eventFault) cause(ctx context.Context, scene *nemesis.Scene, event stri
 		return func() error {
 			ctx, cancel := s.By.Healing(ctx)
 			defer cancel()
-			if members.Send(ctx, addition) == membership.Refused {
-				return errors.New("the leader refused to add a voter")
+			err := s.By.Prove(ctx, func(context.Context) error {
+				if members.Send(ctx, addition) == membership.Refused {
+					return errors.New("the leader refused to add a voter")
+				}
+				return nil
+			})
+			if err != nil {
+				return err
 			}
 			return members.Settle(ctx) // the new node gets its vote only after the response
 		}, nil

@@ -344,6 +344,17 @@ func TestIneffectiveFaultsAtEventsAreDetected(t *testing.T) {
 	}
 }
 
+// Catches a violation that is lost because the run does not record an attempt that it repeats.
+func TestADroppedAdditionIsABreachAlthoughItsEventNeverComes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newEventCluster(t, 5, "lies")
+		h.deaf = true
+		_, out := parsed(t, "kill-leader@joint-entered").Install(t.Context(), h, leaders{"n1"}, random(1))
+		require.Equal(t, nemesis.ResultSkipped, out.Result)
+		require.Contains(t, out.Breach, "membership is not linearizable")
+	})
+}
+
 // Catches an event-triggered fault that acts on a resource that another fault has claimed.
 func TestFaultAtAnEventRespectsClaims(t *testing.T) {
 	for _, trigger := range nemesis.Triggers() {
@@ -475,6 +486,8 @@ func TestWrongMembershipResponsesAreDetected(t *testing.T) {
 			nemesis.ResultNotHealed, "it was never killed", nil},
 		{"no cut", func(h *eventCluster) { h.Pretends = []string{"cut"} }, nemesis.ResultHealed, "",
 			func(j *nemesis.JointChanges) bool { return j.Cut == 0 && j.Late > 0 }},
+		{"no pause", func(h *eventCluster) { h.Pretends = []string{"pause"} }, nemesis.ResultHealed, "",
+			func(j *nemesis.JointChanges) bool { return j.Paused == 0 && j.Late > 0 }},
 		{"too slow a kill", func(h *eventCluster) { h.slow = longestHold }, nemesis.ResultHealed, "",
 			func(j *nemesis.JointChanges) bool { return j.Killed == 0 && j.Late > 0 }},
 		{"nobody is held", func(h *eventCluster) { h.limp = true }, nemesis.ResultHealed, "",

@@ -13,7 +13,7 @@ test race seeded-tests: export RAPID_SEED = $(TEST_SEED)
 build check test: export GOGC ?= 400
 build check test: export GOMEMLIMIT ?= 1GiB
 
-.PHONY: cluster-tests browser-tests race fuzz endpoint-tests setup-tests workflow-tests nights-test manual-tests kubernetes-tests \
+.PHONY: cluster-tests browser-tests race race-build fuzz endpoint-tests setup-tests workflow-tests nights-test manual-tests kubernetes-tests \
   disk-tests agreement seeded-tests checker-mutants liars throttled long-tests
 
 # A test that cannot run here is skipped with a reason.
@@ -27,6 +27,10 @@ browser-tests: ## test the HTML pages and their speed in headless Chromium
 
 race: ## test the concurrent packages under the race detector
 	COUP_WHOLE_SEEDS=$(or $(COUP_WHOLE_SEEDS),4) CGO_ENABLED=1 go test -vet=off -race -short -timeout 2h $(RACE)
+
+# Fills the build cache for the target race, but links and runs nothing.
+race-build:
+	CGO_ENABLED=1 go list -race -test -deps -export $(RACE) >/dev/null
 
 # Search with git, because a CI job may keep its module cache inside the checkout.
 fuzz: ## run every fuzz test for FUZZTIME

@@ -30,6 +30,7 @@ var equivalents = map[string][]string{
 	"kill-node":            {"crash TARGET as node"},
 	"kill":                 {"crash TARGET as victim"},
 	"kill-starting":        {"crash TARGET as node; start node; wait 1ms to 300ms; crash node"},
+	"torn-write":           {"crash TARGET during fsync as node"},
 	"kill-all":             {"crash all"},
 	"stop-leader":          {"terminate leader as old"},
 	"isolate-leader":       {"isolate leader as old"},

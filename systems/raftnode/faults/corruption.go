@@ -85,7 +85,8 @@ func newFileFault(ctx context.Context, s *nemesis.Scene) (*fileFault, error) {
 	if s.Rand.IntN(2) == 0 {
 		node = nemesis.AFollower(s)[0]
 	}
-	return &fileFault{raftnodes: raftnodesOf(s.Cluster), held: held, disks: s.Cluster.(cluster.DiskAccess), node: node}, nil
+	disks := s.Cluster.(cluster.DiskAccess)
+	return &fileFault{raftnodes: raftnodesOf(s.Cluster), held: held, disks: disks, node: node}, nil
 }
 
 func (r *fileFault) targets() []string { return []string{r.node} }

@@ -3,8 +3,8 @@
 //
 // The search replays each candidate in a cluster of its own. It tries ever larger sets around the suspects until one
 // fails. It then removes faults as in delta debugging, removes crash point hits, and tries simpler faults. Finally, it
-// merges what remains into one script, and removes single steps. A lost write and a stale value count as the same
-// failure, because one bug can cause both.
+// merges what remains into one script, and removes single steps, though it takes some back if the failure has become
+// rare. A lost write and a stale value count as the same failure, because one bug can cause both.
 package bisect
 
 import (
@@ -148,6 +148,9 @@ func (s *Search) Find(ctx context.Context) (Result, error) {
 		}
 		if len(running) == 0 {
 			s.best.Finished = failure == nil && ctx.Err() == nil
+			if s.best.Finished && !s.Exact && s.best.Smallest.isScript() {
+				s.preferReliable(ctx)
+			}
 			return s.best, failure
 		}
 		t := <-ended

@@ -128,8 +128,9 @@ func (r *runner) holds(condition string) bool {
 	}
 	test := hashFiles.FindStringSubmatch(rest)
 	require.NotNil(r.t, test, "unknown condition %q", condition)
-	_, err := os.Stat(filepath.Join(r.workspace, test[1]))
-	return (err == nil) == (test[2] == "!")
+	files, err := filepath.Glob(filepath.Join(r.workspace, test[1]))
+	require.NoError(r.t, err)
+	return (len(files) > 0) == (test[2] == "!")
 }
 
 // imitate returns a script that uses the same files as an action. origin is the repository of the project.

@@ -23,6 +23,7 @@ var kinds = []kind{
 	{script: "python"},
 	{script: "golang"},
 	{script: "build", containers: true},
+	{script: "regression", containers: true},
 	{script: "image", containers: true},
 	{script: "compose", containers: true},
 	{script: "project", containers: true},
@@ -58,7 +59,11 @@ func TestGeneratedWorkflows(t *testing.T) {
 				t.Run(k.script+"/"+workflow+"/"+store, func(t *testing.T) {
 					t.Parallel()
 					origin := k.newProject(t, root, source, syncs)
-					checkJob(t, newRunner(t, k.containers).run(origin, workflow+".yml"), syncs)
+					result := newRunner(t, k.containers).run(origin, workflow+".yml")
+					checkJob(t, result, syncs)
+					if k.script == "regression" {
+						require.Contains(t, result.summary, "lost-write")
+					}
 				})
 			}
 		}

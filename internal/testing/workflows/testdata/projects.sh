@@ -37,6 +37,13 @@ start = ["-log", "{data}/store.log"]'
 
 build() { dockerfile "build = '.'"$'\n'"$start"; }
 
+regression() {
+  build
+  mkdir coup-regressions
+  printf '%s\n' '#: version 1' '#: signature lost write' 'wait until 20 writes' 'crash all' \
+    >coup-regressions/lost-write.script
+}
+
 image() {
   dockerfile "image = '$NAME'"$'\n'"$start"
   docker build --quiet --tag "$NAME" .

@@ -1,6 +1,7 @@
 package bisect
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -29,7 +30,7 @@ func (s *Summary) AddScript(r Result, system string) {
 	if err != nil {
 		return
 	}
-	file := regression.File{System: system, Duration: testDuration(r.Slowest), Script: steps,
+	file := regression.File{System: system, Duration: testDuration(r.Slowest), Script: patient(steps),
 		Settings: regression.SettingsOf(run.Options, steps),
 		Title:    s.Title, Signature: s.Signature, Failed: r.Failed, Tries: r.Tries,
 		Commit: run.Info.Commit}
@@ -39,6 +40,30 @@ func (s *Summary) AddScript(r Result, system string) {
 	}
 	s.Script = file.String()
 	s.KeepAs = regression.SuggestedPath(s.Signature, steps.String())
+}
+
+const (
+	// slowestWrite is the time for each write on a runner that is so slow that coup has lowered its rate all the way.
+	slowestWrite = time.Second / 12
+	// longestWait keeps a playing within the overtime of a test.
+	longestWait = time.Minute
+)
+
+// patient returns the script with limits within which such a runner completes its writes. A wait that gives up would
+// make the test inconclusive on a correct build.
+func patient(s script.Script) script.Script {
+	steps := slices.Clone(s.Steps)
+	for i, step := range steps {
+		needed := min((time.Duration(step.Count) * slowestWrite).Round(time.Second), longestWait)
+		if step.Form == script.AwaitWrites && needed > cmp.Or(step.Within, defaultWait) {
+			steps[i].Within = needed
+		}
+	}
+	relaxed, err := script.Parse(script.Script{Steps: steps}.String())
+	if err != nil { // it has become too long
+		return s
+	}
+	return relaxed
 }
 
 // scriptOf returns the script that a result plays.

@@ -133,3 +133,12 @@ func TestALongScriptTakesFewRuns(t *testing.T) {
 	require.Equal(t, "wait 102ms; wait 109ms; wait 115ms; wait 122ms", scriptIn(t, found))
 	require.Less(t, found.Runs, 40)
 }
+
+// Catches a regression test that cannot pass on a slower machine than the one that has minimized it.
+func TestARegressionTestAllowsForSlowWrites(t *testing.T) {
+	const text = "wait until 20 writes; wait until 600 writes within 16s; wait until 5000 writes; " +
+		"wait until 600 writes within 2m0s; wait until leader took 500 snapshots"
+	require.Equal(t, []string{"wait until 20 writes", "wait until 600 writes within 50s",
+		"wait until 5000 writes within 1m0s", "wait until 600 writes within 2m0s", "wait until leader took 500 snapshots"},
+		patient(script.MustParse(text)).Lines())
+}

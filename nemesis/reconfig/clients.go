@@ -233,7 +233,7 @@ func (a *adminClients) sendBy(ctx context.Context, by route, client int, changes
 		a.notePending(changes)
 	}
 	if result == membership.OK && a.setting == besideFaults && client == 0 { // another client may undo a change
-		a.expectListing(a.history.Requests[len(a.history.Requests)-1])
+		a.expectListing(a.history.Requests[len(a.history.Requests)-len(changes):])
 	}
 	if result == membership.OK && changes[0].op == membership.Remove {
 		a.shared.removes.Store(true)

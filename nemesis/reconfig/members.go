@@ -1,14 +1,12 @@
 package reconfig
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 
 	"coup/cluster"
-	"coup/history/membership"
 	"coup/nemesis"
 )
 
@@ -130,13 +128,6 @@ func SkippedAfter(undone nemesis.Outcome, err error) nemesis.Outcome {
 	skipped.Membership = undone.Membership
 	skipped.DroppedChanges = undone.DroppedChanges
 	skipped.Breach = undone.Breach
-	if undone.Membership == nil {
-		return skipped
-	}
-	// The run records a skipped attempt only if it is the last, or has a breach.
-	if violation, found := errors.AsType[*membership.Violation](undone.Membership.Check()); found {
-		skipped.Breach = cmp.Or(skipped.Breach, violation.Error())
-	}
 	return skipped
 }
 

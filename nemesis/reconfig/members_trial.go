@@ -125,8 +125,17 @@ func TryMembership(ctx context.Context, c cluster.Cluster, view nemesis.View, th
 			return err
 		}
 	}
-	if err := t.restoreMembers(ctx); err != nil || !works || !thorough {
+	if err := t.restoreMembers(ctx); err != nil || !works {
 		return err
+	}
+	learned := LearnedRemoval(c)
+	reported := learned.WrongListing != "" || learned.FailedRejoin != "" // the run raises a doubt about either
+	if t.Violation() != nil && !reported {
+		t.step("remove-member", "", t.Violation(), requestRemedy("remove-member"))
+		return nil
+	}
+	if !thorough {
+		return nil
 	}
 	return t.tryFirstNode(ctx)
 }
@@ -343,6 +352,7 @@ func (t *trial) tryRemoval(ctx context.Context, thorough bool) bool {
 	var wrongListing error
 	if !thorough && !t.stopsWhenRemoved() {
 		t.setAside = func(violation error) { wrongListing = cmp.Or(wrongListing, violation) }
+		defer func() { t.setAside = nil }()
 	}
 	bounded, cancel := context.WithTimeout(ctx, trialTime+2*t.failover)
 	defer cancel()

@@ -130,8 +130,8 @@ func (r *reconfiguration) dismissSpares(ctx context.Context) error {
 // comes last, so that the next call continues with the others.
 func (r *reconfiguration) sendToVoters(ctx context.Context, changes ...change) error {
 	c := changes[0]
-	if r.awaitsListing(c) {
-		return fmt.Errorf("%s %s was acknowledged, but is not listed yet", c.op, c.member)
+	if len(r.awaited) > 0 { // another request would hide that it was dropped
+		return fmt.Errorf("%s %s was acknowledged, but is not listed yet", r.awaited[0].Op, r.awaited[0].Member)
 	}
 	if c.op == membership.Add {
 		if err := r.awaitReady(ctx, c.member); err != nil {

@@ -344,14 +344,14 @@ func TestIneffectiveFaultsAtEventsAreDetected(t *testing.T) {
 	}
 }
 
-// Catches a violation that is lost because the run does not record an attempt that it repeats.
-func TestADroppedAdditionIsABreachAlthoughItsEventNeverComes(t *testing.T) {
+// Catches a violation that is lost because the fault is skipped.
+func TestADroppedAdditionIsRecordedAlthoughItsEventNeverComes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newEventCluster(t, 5, "lies")
 		h.deaf = true
 		_, out := parsed(t, "kill-leader@joint-entered").Install(t.Context(), h, leaders{"n1"}, random(1))
 		require.Equal(t, nemesis.ResultSkipped, out.Result)
-		require.Contains(t, out.Breach, "membership is not linearizable")
+		require.ErrorContains(t, out.Membership.Check(), "membership is not linearizable")
 	})
 }
 

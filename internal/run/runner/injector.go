@@ -3,6 +3,7 @@ package runner
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"coup/checker/record"
 	"coup/cluster"
+	"coup/history/membership"
 	"coup/internal/judge"
 	"coup/internal/random"
 	"coup/internal/run/schedule"
@@ -340,8 +342,7 @@ func (s *injector) install(l *lane, fault nemesis.Fault, planned nemesis.Planned
 		if event.Result == nemesis.ResultSkipped {
 			s.skipped = event
 			s.claims.release(l.Class)
-			foundNothing := event.Breach == "" && len(event.DroppedChanges) == 0
-			if foundNothing && s.schedule.Retry(l.Lane, l.since, i.End) {
+			if !showsFailure(event) && s.schedule.Retry(l.Lane, l.since, i.End) {
 				return
 			}
 			s.claims.giveUp(l.Class)
@@ -386,6 +387,12 @@ func (s *injector) actAgain(l *lane) {
 			s.listener.broke(i.excuse(), "The nemesis failed while %s was active: %v.", fault.Name, i.Err)
 		}
 	})
+}
+
+// showsFailure reports whether a skipped attempt has found something, and so must be recorded instead of repeated.
+func showsFailure(e nemesis.Event) bool {
+	return e.Breach != "" || len(e.DroppedChanges) > 0 ||
+		e.Membership != nil && errors.As(e.Membership.Check(), new(*membership.Violation))
 }
 
 // noteViolation remembers a violation that an active fault has found in the responses to its own requests.

@@ -310,9 +310,7 @@ func (s *Search) count(t *trial, cutShort bool) error {
 		}
 		*best = Result{Reproduced: true, Smallest: t.Candidate, Failed: 1, Tries: counts.finished - counts.problems,
 			Exact: s.Exact, Rounds: o.Rounds, Slowest: o.After, Dir: o.Dir, Runs: best.Runs, Deviations: best.Deviations}
-		if len(s.Statements) > 0 {
-			best.Statements = append([]string{}, nemesis.Without(s.Statements, t.Omit...)...)
-		}
+		best.Statements = s.statementsOf(t.Candidate)
 	case best.Reproduced && t.key() == best.Smallest.key():
 		if best.Tries++; o.Failed {
 			best.Failed++
@@ -324,6 +322,14 @@ func (s *Search) count(t *trial, cutShort bool) error {
 	}
 	s.Tested(t.Candidate, o, s.best)
 	return nil
+}
+
+// statementsOf returns [Result.Statements] for a candidate.
+func (s *Search) statementsOf(c Candidate) []string {
+	if len(s.Statements) == 0 {
+		return nil
+	}
+	return append([]string{}, nemesis.Without(s.Statements, c.Omit...)...)
 }
 
 // addDeviation counts a run that ended neither in the failure nor in a pass. It reports whether the result now names

@@ -45,7 +45,7 @@ func (s *Summary) AddScript(r Result, system string) {
 const (
 	// slowestWrite is the time for each write on a runner that is so slow that coup has lowered its rate all the way.
 	slowestWrite = time.Second / 12
-	// longestWait keeps a playing within the overtime of a test.
+	// longestWait, for all waits together, keeps a playing within the overtime of a test.
 	longestWait = time.Minute
 )
 
@@ -53,10 +53,17 @@ const (
 // make the test inconclusive on a correct build.
 func patient(s script.Script) script.Script {
 	steps := slices.Clone(s.Steps)
+	writes := 0
+	for _, step := range steps {
+		if step.Form == script.AwaitWrites {
+			writes += step.Count
+		}
+	}
+	perWrite := min(slowestWrite, longestWait/time.Duration(max(writes, 1)))
 	for i, step := range steps {
-		needed := min((time.Duration(step.Count) * slowestWrite).Round(time.Second), longestWait)
+		needed := (time.Duration(step.Count) * perWrite).Round(time.Second)
 		if step.Form == script.AwaitWrites && needed > cmp.Or(step.Within, defaultWait) {
-			steps[i].Within = needed
+			steps[i].Within = needed + defaultWait // the writes may have to wait for an election
 		}
 	}
 	relaxed, err := script.Parse(script.Script{Steps: steps}.String())

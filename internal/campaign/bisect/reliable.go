@@ -34,8 +34,7 @@ func (s *Search) preferReliable(ctx context.Context) {
 
 // measure plays a script as often and as long as the best one, and returns the result that it would be.
 func (s *Search) measure(ctx context.Context, c Candidate) Result {
-	r := s.best
-	r.Smallest, r.Failed, r.Tries, r.Dir, r.Slowest = c, 0, 0, "", 0
+	r := Result{Reproduced: true, Finished: true, Smallest: c, Statements: s.statementsOf(c)}
 	repeatFor := s.repeatTime(s.best.Smallest, 0)
 	ended := make(chan Outcome)
 	for left := s.Tries; left > 0 && ctx.Err() == nil; left -= s.Jobs {
@@ -50,23 +49,34 @@ func (s *Search) measure(ctx context.Context, c Candidate) Result {
 			}()
 		}
 		for range jobs {
-			o := <-ended
-			if o.Failed || o.Problem == "" && ctx.Err() == nil {
-				r.Tries++
-				s.best.Runs++
-				s.Tested(c, o, s.best)
-			}
-			if o.Failed {
-				r.Failed++
-				r.Slowest = max(r.Slowest, o.After)
-			}
-			if o.Failed && r.Failed == 1 {
-				r.Dir, r.Rounds = o.Dir, o.Rounds
-			} else {
-				_ = os.RemoveAll(o.Dir)
-			}
+			s.addRun(&r, <-ended, ctx.Err() != nil)
 		}
 	}
 	r.Runs = s.best.Runs
+	r.Deviations = s.best.Deviations
 	return r
+}
+
+// addRun adds a run to the result of measure. One that was cut short counts only if it failed.
+func (s *Search) addRun(r *Result, o Outcome, cutShort bool) {
+	discard := o.Dir
+	defer func() { _ = os.RemoveAll(discard) }()
+	if cutShort && !o.Failed {
+		return
+	}
+	if s.best.addDeviation(o) {
+		discard = ""
+	}
+	if o.Failed || o.Problem == "" {
+		r.Tries++
+		s.best.Runs++
+	}
+	if o.Failed {
+		r.Failed++
+		r.Slowest = max(r.Slowest, o.After)
+	}
+	if o.Failed && (r.Failed == 1 || o.Rounds < r.Rounds) {
+		discard, r.Dir, r.Rounds = r.Dir, o.Dir, o.Rounds
+	}
+	s.Tested(r.Smallest, o, s.best)
 }

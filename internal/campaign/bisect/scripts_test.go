@@ -136,9 +136,12 @@ func TestALongScriptTakesFewRuns(t *testing.T) {
 
 // Catches a regression test that cannot pass on a slower machine than the one that has minimized it.
 func TestARegressionTestAllowsForSlowWrites(t *testing.T) {
-	const text = "wait until 20 writes; wait until 600 writes within 16s; wait until 5000 writes; " +
-		"wait until 600 writes within 2m0s; wait until leader took 500 snapshots"
-	require.Equal(t, []string{"wait until 20 writes", "wait until 600 writes within 50s",
-		"wait until 5000 writes within 1m0s", "wait until 600 writes within 2m0s", "wait until leader took 500 snapshots"},
-		patient(script.MustParse(text)).Lines())
+	for text, want := range map[string]string{
+		"wait until 20 writes; wait until 600 writes within 16s": "wait until 20 writes; wait until 600 writes within 1m0s",
+		"wait until 900 writes; wait until 900 writes":           "wait until 900 writes within 40s; wait until 900 writes within 40s",
+		"wait until 600 writes within 2m0s":                      "wait until 600 writes within 2m0s",
+		"wait until leader took 500 snapshots":                   "wait until leader took 500 snapshots",
+	} {
+		require.Equal(t, want, patient(script.MustParse(text)).String())
+	}
 }

@@ -93,6 +93,21 @@ var endings = map[string]struct {
 	"the request timed out": {nil, "refused: the request timed out; the request was started", api.Timeout},
 }
 
+// decidingLater returns a replica that, like a real one, completes a proposal only after it has returned its index.
+func decidingLater(decide func(fsm.Command) outcome) *scripted {
+	s := &scripted{}
+	decided := 0
+	s.process = func() error {
+		for ; decide != nil && decided < len(s.proposals); decided++ {
+			p := s.proposals[decided]
+			o := decide(p.command)
+			p.done(o.result, o.err)
+		}
+		return nil
+	}
+	return s
+}
+
 // Successful requests are not logged. Failed ones are, along with how far they got.
 func TestOnlyWhatEndsBadlyIsTold(t *testing.T) {
 	for name, c := range endings {
@@ -121,13 +136,13 @@ func TestOnlyWhatEndsBadlyIsTold(t *testing.T) {
 		}
 		t.Run(name+" by HTTP", func(t *testing.T) {
 			log := &records{}
-			_, do := serving(t, &scripted{decide: c.decide}, options(log))
+			_, do := serving(t, decidingLater(c.decide), options(log))
 			do("PUT", "/kv/k", `{"value":"v"}`)
 			told(t, log, "r1", "PUT /kv/k")
 		})
 		t.Run(name+" by gRPC", func(t *testing.T) {
 			log := &records{}
-			_, open := listening(t, &scripted{decide: c.decide}, options(log))
+			_, open := listening(t, decidingLater(c.decide), options(log))
 			stream := open()
 			require.NoError(t, stream.Send(writes(7, 1)))
 			gather(t, stream, 1)

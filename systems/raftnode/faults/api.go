@@ -18,7 +18,7 @@ import (
 
 // Administer returns an administrator that follows redirects among the nodes. A read-only peer counts as a learner.
 func Administer(nodes []cluster.Node) cluster.Reconfigurer {
-	a := administrator{nodes}
+	a := administrator{nodes, connect}
 	return (&systems.Membership{
 		List: a.list, LinearizableList: true, Defers: true,
 		Add: a.change(confchange.Add), AddLearner: a.change(confchange.AddLearner),
@@ -27,11 +27,14 @@ func Administer(nodes []cluster.Node) cluster.Reconfigurer {
 	}).Administer(nodes)
 }
 
-type administrator struct{ nodes []cluster.Node }
+type administrator struct {
+	nodes   []cluster.Node
+	connect func([]cluster.Node) (operator, error) // a copy, because an abandoned request can outlast its test
+}
 
 // request calls send with a temporary connection, and classifies its error.
 func (a administrator) request(send func(operator) error) error {
-	nodes, err := connect(a.nodes)
+	nodes, err := a.connect(a.nodes)
 	if err != nil {
 		return systems.Failed(err)
 	}

@@ -503,7 +503,11 @@ func TestAWipedNodeIsAddedOnlyOnceItIsReady(t *testing.T) {
 		in, out := named("replace").Install(t.Context(), e, leaders{"n2"}, random(1))
 		require.Equal(t, nemesis.ResultInstalled, out.Result, out.Reason)
 		e.mute = time.Now().Add(2 * time.Second)
-		time.AfterFunc(time.Second, func() { require.NotContains(t, e.voters(), out.Targets[0]) })
+		time.AfterFunc(time.Second, func() {
+			e.Mu.Lock()
+			defer e.Mu.Unlock()
+			require.NotContains(t, e.voters(), out.Targets[0])
+		})
 		require.Equal(t, nemesis.ResultHealed, in.Heal(t.Context()).Result)
 	})
 }

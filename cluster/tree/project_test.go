@@ -175,6 +175,37 @@ func TestAHomeWithAMountStaysUsable(t *testing.T) {
 	require.Equal(t, before, project.Snapshot(t, home))
 }
 
+// Catches a start that takes a second on a machine with many containers, and a node that changes their files.
+func TestContainersOfTheMachineCostANodeFewMounts(t *testing.T) {
+	const variable, containers = "COUP_TEST_HAS_CONTAINERS", 20
+	needCopies(t)
+	if os.Getenv(variable) == "" {
+		if out, err := exec.Command("unshare", "-Urm", "unshare", "-Urm", "true").CombinedOutput(); err != nil {
+			t.Skip("no user namespaces: ", string(out))
+		}
+		self, err := os.Executable()
+		require.NoError(t, err)
+		command := exec.Command("unshare", "-Urm", "sh", "-ec", `mount -t tmpfs test /var/lib
+			for i in $(seq $2); do
+				layer=/var/lib/docker/layers/$i
+				mkdir -p $layer/diff $layer/work $layer/merged
+				mount -t tmpfs test $layer/merged
+			done
+			exec unshare -Urm "$0" -test.run "^$1$"`, self, t.Name(), fmt.Sprint(containers))
+		command.Env = append(command.Environ(), variable+"=1")
+		out, err := command.CombinedOutput()
+		require.NoError(t, err, "%s", out)
+		return
+	}
+	d := runScript(t, t.TempDir(), 0, script(`for dir in diff merged; do
+			(: > /var/lib/docker/layers/1/$dir/new) || true
+		done
+		exit $(grep -c ' /var/lib/docker/layers/.* overlay ' /proc/self/mounts)`))
+	require.Equal(t, "exit status 0", d.Exit, d.Log)
+	require.NoFileExists(t, "/var/lib/docker/layers/1/diff/new")
+	require.NoFileExists(t, "/var/lib/docker/layers/1/merged/new")
+}
+
 // Only root over SSH starts nodes outside a user namespace.
 func TestANodeOfRootRenamesADirectoryOfTheProject(t *testing.T) {
 	needCopies(t)

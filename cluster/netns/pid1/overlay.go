@@ -189,6 +189,11 @@ func hold(paths []string) (sources map[string]string, release func()) {
 	}
 }
 
+// containerStores are the directories in which engines mount the files of containers. They are read-only for a node,
+// because protectEntries would make a dozen mounts for each container, at each start.
+var containerStores = []string{"/snap", "/var/lib/containerd", "/var/lib/containers", "/var/lib/docker",
+	"/var/lib/kubelet"}
+
 // protect covers one path, and then restores the mounts and the writable directories that this has hidden.
 func (m *mounter) protect(path string) error {
 	inside := func(inner string) bool { return isBelow(inner, path) }
@@ -206,8 +211,9 @@ func (m *mounter) protect(path string) error {
 		_ = os.RemoveAll(filepath.Join(work, "work", "incompat"))
 	}()
 	isUnlistedMount := slices.Contains(m.mounts, path) && !slices.Contains(m.Protected, path)
-	if isUnlistedMount || m.copyOnWrite(path, work) != nil {
-		if !isUnlistedMount && slices.ContainsFunc(m.mounts, inside) && m.protectEntries(path) == nil {
+	readOnly := isUnlistedMount || slices.Contains(containerStores, path)
+	if readOnly || m.copyOnWrite(path, work) != nil {
+		if !readOnly && slices.ContainsFunc(m.mounts, inside) && m.protectEntries(path) == nil {
 			return nil
 		}
 		if err := errors.Join(bind(path, path), makeReadOnly(path)); err != nil {

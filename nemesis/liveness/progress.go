@@ -26,6 +26,8 @@ const (
 	SilenceTime = 2500 * time.Millisecond
 	// PollInterval is the time between two looks at a goal.
 	PollInterval = 40 * time.Millisecond
+	// exitInterval is the time between two looks at the processes, each of which may be a request to a Docker daemon.
+	exitInterval = time.Second
 )
 
 // ErrMissed means that the cluster has missed a goal, which the run has recorded.
@@ -61,14 +63,17 @@ func (t Test) Require(ctx context.Context, goal Goal, attempt func() error) erro
 	if deadline == nil {
 		return Expect(ctx, t.Scene, attempt)
 	}
-	for {
+	for looked := time.Now(); ; {
 		over := deadline.Over() // before the last attempt, so that a stall cannot come between the two
 		err := attempt()
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		if exited := t.CheckRunning(ctx); exited != nil {
-			return exited
+		if over || time.Since(looked) >= exitInterval {
+			if exited := t.CheckRunning(ctx); exited != nil {
+				return exited
+			}
+			looked = time.Now()
 		}
 		if over {
 			var nodes []string

@@ -32,6 +32,7 @@ type electingStore struct {
 	applied   map[string]uint64
 	connected map[string]bool
 	returned  string // the first follower that was cut off; another may be for a moment while the partition changes
+	unrouted  int    // the requests for a status that a client would have sent to the real network
 }
 
 func (s *electingStore) start(h host.Host) (func(), error) {
@@ -97,9 +98,12 @@ func (s *electingStore) beat(node string, connected bool) {
 	}
 }
 
-func (s *electingStore) status(_ context.Context, node cluster.Node) (systems.Status, error) {
+func (s *electingStore) status(ctx context.Context, node cluster.Node) (systems.Status, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if ctx.Value(routeKey{}) == nil {
+		s.unrouted++
+	}
 	return systems.Status{Leader: node.Address == s.leader, Term: s.term, Applied: s.applied[node.Address]}, nil
 }
 
@@ -113,7 +117,16 @@ func (s *electingStore) run(t *testing.T, faults string) exactreplay.Outcome {
 	defer emptyPools()
 	done, _ := p.simulate(t, s.start, order, time.Time{})
 	require.Empty(t, done.Error)
+	require.Zero(t, s.unrouted)
 	return done
+}
+
+// Catches a fault that cannot see an election, because its requests leave the simulated network.
+func TestAScriptedFaultSeesTheElectionThatItWaitsFor(t *testing.T) {
+	for _, fault := range []string{"deposed-candidate", "leader-churn", "late-after-election"} {
+		done := new(electingStore).run(t, fault)
+		require.NotContains(t, fmt.Sprint(done.Scope.Notes), "failed at the step", fault)
+	}
 }
 
 func TestAMajorityIsTestedBeforeHealing(t *testing.T) {

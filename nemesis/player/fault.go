@@ -157,7 +157,7 @@ func (sp scriptPlayer) install(ctx context.Context, scene *nemesis.Scene) (nemes
 	} else if sp.generates { // a replay omits what its cluster does not support
 		s = s.Filter(func(i int) bool { return canTake(sp.script.Steps[i].Form, scene.Cluster) == nil })
 	}
-	p := newPlayer(s, scene, watcher, sp.playOptions)
+	p := newPlayer(ctx, s, scene, watcher, sp.playOptions)
 	p.generated = sp.generates
 	p.ofRoles = sp.ofRoles
 	return p, nemesis.Outcome{Result: nemesis.ResultInstalled, Combination: &nemesis.Combination{Script: s.String()}}

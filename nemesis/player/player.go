@@ -100,7 +100,8 @@ type player struct {
 	violation error
 }
 
-func newPlayer(s script.Script, scene *nemesis.Scene, w nemesis.Watcher, o playOptions) *player {
+// newPlayer returns a player that keeps the values of ctx, with which a simulated run routes its requests.
+func newPlayer(ctx context.Context, s script.Script, scene *nemesis.Scene, w nemesis.Watcher, o playOptions) *player {
 	p := &player{playOptions: o, scene: scene, watcher: w, script: s, leader: scene.Leader,
 		processes: map[string]*playerProcess{}, taken: map[int]script.Step{}, load: strategy.Steady,
 		unfinished: "was healed before its first step"}
@@ -113,7 +114,7 @@ func newPlayer(s script.Script, scene *nemesis.Scene, w nemesis.Watcher, o playO
 	p.Step = p.advance
 	p.coverage = cmp.Or(o.coverage, new(crashpoint.Coverage))
 	p.failover = o.failoverOn(scene.Cluster)
-	p.healing, p.stop = context.WithCancel(context.Background())
+	p.healing, p.stop = context.WithCancel(context.WithoutCancel(ctx))
 	p.rest = func(d time.Duration) { nemesis.Pause(p.healing, d) }
 	p.network.gate = make(gate, 1)
 	p.removal.expelled = map[string]*expelledNode{}

@@ -49,7 +49,7 @@ func (d *failingDisk) CrashPoints(_ context.Context, _ string, r crashpoint.Requ
 
 // playOn returns a player that has taken the steps of a script.
 func playOn(t *testing.T, d *failingDisk, text string) *player {
-	p := newPlayer(script.MustParse(text), &nemesis.Scene{Cluster: d, View: d, Rand: rand.New(rand.NewPCG(1, 1))}, d,
+	p := newPlayer(t.Context(), script.MustParse(text), &nemesis.Scene{Cluster: d, View: d, Rand: rand.New(rand.NewPCG(1, 1))}, d,
 		playOptions{})
 	p.play(t.Context())
 	p.work.Wait()
@@ -92,7 +92,7 @@ func TestAScriptRestartsExitedLeaders(t *testing.T) {
 	for _, node := range v.exited {
 		require.NoError(t, v.Kill(t.Context(), node))
 	}
-	p := newPlayer(script.MustParse("heal"), &nemesis.Scene{Cluster: v, View: v}, v, playOptions{})
+	p := newPlayer(t.Context(), script.MustParse("heal"), &nemesis.Scene{Cluster: v, View: v}, v, playOptions{})
 	defer p.processes["n2"].enter()()
 	p.restartExited(t.Context())
 	require.True(t, p.isRunning(t.Context(), "n1"))
@@ -115,7 +115,7 @@ func TestARepairFirstDisarmsItsNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &failingDisk{Cluster: fakecluster.New(3), began: time.Now()}
 		scene := &nemesis.Scene{Cluster: d, View: d, Rand: rand.New(rand.NewPCG(1, 1))}
-		p := newPlayer(script.MustParse(`crash n1 at "fsync wal" mode fail; repair n1`), scene, d, playOptions{})
+		p := newPlayer(t.Context(), script.MustParse(`crash n1 at "fsync wal" mode fail; repair n1`), scene, d, playOptions{})
 		var armed []bool
 		disk := nemesis.Cleanup{By: p.By, Undo: func(context.Context, *nemesis.Outcome) error {
 			armed = append(armed, p.processes["n1"].armed.isWatching())
@@ -141,7 +141,7 @@ func TestOnlyAWaitForAnEventAsksForTheStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := &awaitedView{failingDisk: failingDisk{Cluster: fakecluster.New(3), began: time.Now()}}
 		steps := script.MustParse("wait 2s; wait until n2 leads within 1s; wait 2s")
-		newPlayer(steps, &nemesis.Scene{Cluster: v, View: v}, v, playOptions{}).play(t.Context())
+		newPlayer(t.Context(), steps, &nemesis.Scene{Cluster: v, View: v}, v, playOptions{}).play(t.Context())
 		require.Equal(t, []time.Duration{2 * time.Second, 3*time.Second - stagePoll}, []time.Duration{v.first, v.last})
 	})
 }

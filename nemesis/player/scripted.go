@@ -168,7 +168,7 @@ func newBuiltInPlayer(ctx context.Context, s *nemesis.Scene, tests bool) *player
 	if !watches {
 		watcher = stopwatch(time.Now())
 	}
-	p := newPlayer(script.Script{}, s, watcher, playOptions{})
+	p := newPlayer(ctx, script.Script{}, s, watcher, playOptions{})
 	p.builtIn = true
 	p.began = p.now()
 	p.unfinished = ""

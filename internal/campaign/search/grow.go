@@ -25,7 +25,7 @@ const (
 	longestAdditional = 5 * time.Minute
 	// windDownTime is how much sooner than the first their workload ends, since they finish a script at a lower priority.
 	windDownTime = 4 * time.Second
-	// finishingShare is how long an older cluster needs instead, as a share of its age. Its final reads and its check grow
+	// finishingShare is how much longer a cluster needs, as a share of its age. Its final reads and its check grow
 	// with its history, and compete with other clusters for the CPUs.
 	finishingShare = 0.1
 	// transitionTime bounds the wait for a cluster to start or to end before the load is watched.
@@ -135,7 +135,7 @@ func awaitsMeasurement(a *attempt) bool { return a.warm && a.usage == Usage{} }
 // mustFinish reports whether an additional cluster would delay the verdict if its workload went on.
 func (g *searching) mustFinish(a *attempt) bool {
 	left, age := g.growth.until.Sub(g.Now()), g.Now().Sub(a.begun)
-	return !g.growth.until.IsZero() && left.Seconds() <= finishingShare*age.Seconds()
+	return !g.growth.until.IsZero() && (left-windDownTime).Seconds() <= finishingShare*age.Seconds()
 }
 
 // endOpening fills the room that the light clusters leave once they play only random scripts. A run of a minute would
@@ -146,8 +146,10 @@ func (g *searching) endOpening(room Room) {
 		return
 	}
 	for _, a := range g.working() {
-		room.Idle += (1 - lightShare) * a.usage.CPUs
-		a.usage.CPUs *= lightShare
+		if !a.skipsOpening {
+			room.Idle += (1 - lightShare) * a.usage.CPUs
+			a.usage.CPUs *= lightShare
+		}
 	}
 	g.grow(room)
 }
@@ -162,7 +164,7 @@ func (g *searching) scriptsAreLight() bool {
 func (g *searching) used(a *attempt, u Usage) {
 	spansOpening := !g.growth.opened.IsZero() && a.begun.Before(g.growth.opened) &&
 		g.Now().Sub(g.growth.opened) < usagePeriod
-	if spansOpening && a.light > 0 && a.usage != (Usage{}) && g.scriptsAreLight() {
+	if spansOpening && a.light > 0 && !a.skipsOpening && a.usage != (Usage{}) && g.scriptsAreLight() {
 		u.CPUs = a.usage.CPUs
 	}
 	a.usage = u
@@ -199,11 +201,12 @@ func (g *searching) additionalSize() size {
 
 // expectedUsage returns what a further cluster would take from the machine. It prefers measurements under faults to the
 // estimate from the first warm-up.
-func (g *searching) expectedUsage() Usage {
+func (g *searching) expectedUsage(skipsOpening bool) Usage {
+	opened := !g.growth.opened.IsZero()
 	var sum Usage
 	var measured int
 	for _, a := range g.attempts {
-		if a.Role == clusters.Additional && a.usage != (Usage{}) {
+		if a.Role == clusters.Additional && a.usage != (Usage{}) && (opened || a.skipsOpening == skipsOpening) {
 			sum.CPUs += a.usage.CPUs
 			sum.Memory += a.usage.Memory
 			measured++
@@ -217,7 +220,7 @@ func (g *searching) expectedUsage() Usage {
 	if first := g.attempts[0].usage.CPUs; first > 0 { // the first start of containers costs far more than their restarts
 		estimate.CPUs = min(estimate.CPUs, first)
 	}
-	if !g.growth.opened.IsZero() && g.scriptsAreLight() {
+	if (opened || skipsOpening) && g.scriptsAreLight() {
 		estimate.CPUs *= lightShare
 	}
 	return estimate
@@ -229,7 +232,7 @@ func (g *searching) usages() (running []Usage) {
 		switch {
 		case a.ended:
 		case a.Role == clusters.Additional:
-			running = append(running, cmp.Or(a.usage, g.expectedUsage()))
+			running = append(running, cmp.Or(a.usage, g.expectedUsage(a.skipsOpening)))
 		default:
 			running = append(running, cmp.Or(a.usage, g.growth.first.estimate(g.plannedSize(), g.plannedSize())))
 		}
@@ -237,7 +240,7 @@ func (g *searching) usages() (running []Usage) {
 	return running
 }
 
-// grow starts as many clusters as there is room for.
+// grow starts as many clusters as there is room for. Room that is too small for the opening goes to random scripts.
 func (g *searching) grow(room Room) {
 	// The verdict must not wait for a cluster, which takes about as long to remove as to start.
 	started, left := g.growth.first.Started, g.growth.until.Sub(g.Now())
@@ -254,11 +257,13 @@ func (g *searching) grow(room Room) {
 	length := min(left-overhead-windDownTime, max(g.Setup.Options.EssentialsFrom, longestAdditional))
 	idle, added := room.Idle, 0
 	for range min(atOnce, 1+most-len(g.usages()), maxClusters/2-len(g.attempts)) {
-		if room.carries(g.expectedUsage(), g.usages()...) == 0 {
+		skipsOpening := room.carries(g.expectedUsage(false), g.usages()...) == 0
+		usage := g.expectedUsage(skipsOpening)
+		if skipsOpening && !g.scriptsAreLight() || room.carries(usage, g.usages()...) == 0 {
 			break
 		}
-		room = room.without(g.expectedUsage())
-		g.startAdditional(length)
+		room = room.without(usage)
+		g.startAdditional(length, skipsOpening)
 		added++
 	}
 	if added > 0 {
@@ -268,10 +273,10 @@ func (g *searching) grow(room Room) {
 	}
 }
 
-func (g *searching) startAdditional(length time.Duration) {
+func (g *searching) startAdditional(length time.Duration, skipsOpening bool) {
 	of := g.additionalSize()
 	a := &attempt{Role: clusters.Additional, Smaller: of.nodes < g.plannedSize().nodes,
-		worker: g.newWorker(0), setup: g.additional(of, length)}
+		worker: g.newWorker(0), setup: g.additional(of, length), skipsOpening: skipsOpening}
 	if slices.ContainsFunc(g.Setup.Faults, player.Combines) {
 		g.growth.lights++
 		a.light = g.growth.lights

@@ -106,6 +106,7 @@ type fakeTeam struct {
 	setups   map[int]runner.Setup
 	ranFor   map[int]time.Duration
 	lights   []int // of all members
+	skipping []int // the members that skip the opening
 	inherits bool  // the first cluster could claim the early scripts at its end
 	reclaims bool  // the first cluster could claim the move of the second at its end
 }
@@ -174,6 +175,9 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 	defer f.mu.Unlock()
 	f.setups[m.Number], f.ranFor[m.Number] = s, time.Since(begun)
 	f.lights = append(f.lights, m.Light)
+	if m.SkipsOpening {
+		f.skipping = append(f.skipping, m.Number)
+	}
 	f.inherits = f.inherits || m.Leads && m.claim(schedule.EarlyScripts)
 	f.reclaims = f.reclaims || m.Leads && m.claim("split")
 	return runner.Conclusion{Report: r, Dir: run.Dir()}, errors.Join(err, run.Close(),
@@ -248,12 +252,32 @@ func TestAdditionalClustersAreLightAndAllHaveTheirOwnSettings(t *testing.T) {
 	require.Greater(t, len(settings), 1)
 }
 
+// Catches CPUs that stay idle during the opening, and a light cluster that takes the room of one for the opening.
+func TestRoomThatIsTooSmallForTheOpeningGoesToRandomScripts(t *testing.T) {
+	planned := size{5, 200}
+	heavy := backgroundShare * smallStore.estimate(planned, size{3, 100}).CPUs
+	cpus := (smallStore.estimate(planned, planned).CPUs + 1.7*heavy) / (1 - reservedShare)
+	f := &fakeTeam{scripts: true, room: func(time.Duration) Room { return Room{CPUs: cpus, Idle: cpus} }}
+	f.do(t)
+	require.Len(t, f.setups, 3)
+	require.Equal(t, []int{3}, f.skipping)
+
+	f.scripts = false
+	f.do(t)
+	require.Len(t, f.setups, 2)
+
+	var s runner.Setup
+	Member{Role: clusters.Additional, SkipsOpening: true, Dir: t.TempDir()}.join(&s, sender{})
+	require.False(t, s.Team.Claim("failover: isolate-leader"))
+	require.Nil(t, s.Team.Opened)
+}
+
 // Catches CPUs that stay idle for the rest of a short run, and clusters that are added although scripts cost no less.
 func TestTheEndOfTheOpeningMakesRoomForLightClustersAtOnce(t *testing.T) {
 	const opens = 20 * time.Second
 	busy := func(since time.Duration) Room {
 		if since == 0 {
-			return Room{CPUs: 2, Idle: 0.7}
+			return Room{CPUs: 2, Idle: 0.6}
 		}
 		return Room{CPUs: 2, Idle: 0.15}
 	}
@@ -492,7 +516,7 @@ func TestAClusterThatStartsLateStillEndsInTime(t *testing.T) {
 		return time.Duration(number) * time.Minute
 	}}
 	f.do(t)
-	require.InDelta(t, time.Minute-windDownTime, f.ranFor[2], float64(time.Second))
+	require.InDelta(t, 51*time.Second, f.ranFor[2], float64(time.Second))
 }
 
 // Catches a run whose verdict waits for the final reads of all its clusters.
@@ -500,7 +524,7 @@ func TestAnOldClusterLeavesTimeForItsFinalReads(t *testing.T) {
 	f := fakeTeam{duration: 5 * time.Minute}
 	f.do(t)
 	require.Equal(t, 5*time.Minute, f.ranFor[1])
-	require.InDelta(t, 273*time.Second, f.ranFor[2], float64(time.Second))
+	require.InDelta(t, 269*time.Second, f.ranFor[2], float64(time.Second))
 	require.Len(t, f.setups, 3, "no cluster replaces them")
 }
 
@@ -537,9 +561,9 @@ func TestAnAdditionalClusterIsExpectedToCostNoMoreThanTheFirst(t *testing.T) {
 	first := new(attempt)
 	g := &searching{Search: withWorkers(t, nil), attempts: []*attempt{first}}
 	g.growth.first = Measurement{CPUs: 0.6, StartCPU: 12 * time.Second}
-	require.Greater(t, g.expectedUsage().CPUs, 1.0)
+	require.Greater(t, g.expectedUsage(false).CPUs, 1.0)
 	first.usage.CPUs = 0.6
-	require.Equal(t, 0.6, g.expectedUsage().CPUs)
+	require.Equal(t, 0.6, g.expectedUsage(false).CPUs)
 }
 
 func TestASlowStartIsNoOverload(t *testing.T) {

@@ -30,6 +30,8 @@ type Member struct {
 	Role   clusters.Role
 	Leads  bool // it is a planned cluster of a search that grows
 	Light  int  // as in schedule.Team
+	// SkipsOpening means that it plays only random scripts from its start, because those cost less.
+	SkipsOpening bool
 	// InTurn means that it is one of successive clusters, which may inherit files outside {data} from each other. It
 	// reports those that it leaves.
 	InTurn bool
@@ -160,6 +162,10 @@ func (m Member) join(s *runner.Setup, events sender) (leave func()) {
 	s.Observer = o
 	s.Team = schedule.Team{Claim: m.claim, Additional: m.Additional(), Light: m.Light, Dismissed: o.dismissed.Load,
 		Opened: sync.OnceFunc(m.noteOpened)}
+	if m.SkipsOpening {
+		s.Team.Claim = func(string) bool { return false }
+		s.Team.Opened = nil
+	}
 	if m.Leads || m.Additional() {
 		s.Team.Failover = durationFile(filepath.Join(m.Dir, "failover"))
 	}

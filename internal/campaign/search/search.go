@@ -116,6 +116,8 @@ type attempt struct {
 	broad    bool
 	focused  bool // it concentrates on maintenance
 	light    int  // as in schedule.Team
+	// skipsOpening is as in Member.
+	skipsOpening bool
 
 	begun     time.Time
 	warm      bool      // its warm-up is over
@@ -226,7 +228,7 @@ func (g *searching) start(a *attempt) {
 	g.attempts = append(g.attempts, a)
 	a.Number, a.Nodes, a.begun = len(g.attempts), a.setup.Options.Nodes, g.Now()
 	a.member = Member{Number: a.Number, Role: a.Role, Dir: g.dir, Leads: g.Grows && a.Role == clusters.Planned,
-		Light: a.light, InTurn: g.Grows && g.KeepGoing && a.Role != clusters.Additional}
+		Light: a.light, SkipsOpening: a.skipsOpening, InTurn: g.Grows && g.KeepGoing && a.Role != clusters.Additional}
 	if a.Role == clusters.Additional {
 		a.member.Removal = g.growth.first.Removal
 	}

@@ -291,6 +291,7 @@ func (p Plan) play(ctx context.Context, at place) (none runner.Conclusion, err e
 	if at.order != nil && !given.Duration && o.Adaptive && slices.Contains(o.Faults, reconfig.ConcurrentReconfig) {
 		o.Duration += defaultDuration // that required fault would leave no time for random scripts
 	}
+	o.SmallColdValues = at.order != nil && o.Adaptive && o.Seed%largeDataEvery != 1
 	for _, l := range planned.Skipped {
 		if errors.Is(l.Reason, plan.ErrNoTime) {
 			observer{}.Note(0, fmt.Sprintf("skipped: %s (%v)", l.Fault.Name, l.Reason))

@@ -38,6 +38,8 @@ import (
 const (
 	defaultBudget = 10 * time.Second
 	simulatedRate = 50 // operations per second, unless the plan has a Rate
+	// One adaptive run in largeDataEvery accumulates large values, which make every snapshot expensive.
+	largeDataEvery = 3
 	// maxSyncTime bounds how long an fsync takes with the patched runtime.
 	maxSyncTime = 10 * time.Millisecond
 )
@@ -87,7 +89,11 @@ func Simulate(t *testing.T, p Plan, start host.Start) {
 			leaking++
 		}
 	}
-	summary := fmt.Sprintf("%s with %d operations, %s: %d passed, %d inconclusive%s", format.Of(runs, "run"), operations,
+	work := fmt.Sprint(operations, " operations")
+	if scope != nil && scope.Combinations != nil && scope.Combinations.Episodes > 0 {
+		work += " and " + format.Of(scope.Combinations.Episodes, "script")
+	}
+	summary := fmt.Sprintf("%s with %s, %s: %d passed, %d inconclusive%s", format.Of(runs, "run"), work,
 		exactreplay.Speed(runs, process.Time()-cpu), runs-inconclusive, inconclusive, example)
 	if leaking > 0 {
 		summary += fmt.Sprintf("\nIn %s, goroutines outlived the stop function of their node. They were started by %s.",

@@ -50,6 +50,8 @@ func main() {
 	flag.BoolVar(&o.reveal, "reveal", false, "name the held-out and sealed bugs; not for those who tune the search")
 	required := flag.Float64("require", 0, "fail unless this `fraction` of the runs with a bug find it")
 	overhead := flag.Bool("overhead", false, "only compare the CPU usage of a cluster without faults with its bare nodes")
+	throughput := flag.Bool("throughput", false, "only count the faults of a default minute, in namespaces and in "+
+		"Docker, or with -simulate of a CPU minute")
 	flag.Parse()
 	bugs, err := parseBugs(*names)
 	if err == nil && (min(*seeds, *first, o.jobs) < 1 || current.workers < 0 || flag.NArg() > 0) {
@@ -83,16 +85,19 @@ func main() {
 	}
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer cancel()
-	if *overhead {
-		text, err := overheadTable(ctx, contenders)
-		if err != nil {
-			log.Fatal(err)
-		}
-		fmt.Print(text)
+	switch {
+	case *overhead:
+		printOrExit(overheadTable(ctx, contenders))
+		return
+	case *throughput && current.simulated:
+		printOrExit(simulatedThroughput(ctx, current.program, *first))
+		return
+	case *throughput:
+		printOrExit(throughputTable(ctx, contenders, *first))
 		return
 	}
 	err = measure(ctx, contenders, bugs, *first, *seeds, o)
-	fmt.Print(table(contenders, bugs, o), episodeTable(contenders, o.duration), triggerTable(contenders, o))
+	fmt.Print(table(contenders, bugs, o), triggerTable(contenders, o))
 	if o.triage {
 		fmt.Print(triageTable(current.results))
 	}
@@ -102,6 +107,13 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+}
+
+func printOrExit(text string, err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Print(text)
 }
 
 // measure alternates between the contenders, so that they see the same load on the machine.

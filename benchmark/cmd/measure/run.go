@@ -32,6 +32,7 @@ type contender struct {
 type options struct {
 	env, keep string
 	jobs      int
+	nodes     int // 0 leaves that to coup
 	duration  time.Duration
 	rate      float64
 	recipes   bool
@@ -72,6 +73,9 @@ func (c *contender) arguments(bug node.Bug, seed int, results string, o options)
 	args := []string{"--seed", fmt.Sprint(seedOf(bug, seed)), "--duration", o.duration.String(), "--results", results}
 	if o.rate > 0 {
 		args = append(args, "--rate", fmt.Sprint(o.rate))
+	}
+	if o.nodes > 0 {
+		args = append(args, "--nodes", fmt.Sprint(o.nodes))
 	}
 	if c.workers > 0 && !c.simulated {
 		args = append(args, "--workers", fmt.Sprint(c.workers))

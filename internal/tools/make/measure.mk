@@ -12,6 +12,10 @@ ifneq ($(BASELINE),)
 	cd bin/baseline && go build -o ../coup-baseline ./cmd/coup && cd .. && rm -rf baseline
 endif
 	cd benchmark && go build -o bin/ ./cmd/... && bin/measure $(if $(BASELINE),-baseline ../bin/coup-baseline) -overhead
+ifeq ($(MEASURE),)
+	cd benchmark && bin/measure $(if $(BASELINE),-baseline ../bin/coup-baseline) -throughput
+	cd benchmark && go test -c -o bin/sim.test . && bin/measure -simulate -coup bin/sim.test -throughput
+endif
 	cd benchmark && bin/measure $(if $(BASELINE),-baseline ../bin/coup-baseline) -duration $(DURATION) $(MEASURE)
 
 # Takes about two hours, and resumes if interrupted.

@@ -23,7 +23,7 @@ const (
 
 // Load returns the script that the value of the fault script denotes: its steps, or else the path of its file.
 func Load(value string) (Script, error) {
-	first, _, _ := strings.Cut(value, " ")
+	first, _, _ := strings.Cut(strings.ToLower(value), " ")
 	if first == "after" || slices.Contains(verbs(), strings.TrimSuffix(first, ";")) {
 		return Parse(value)
 	}
@@ -49,8 +49,11 @@ func Parse(text string) (Script, error) {
 	number := 0
 	for line := range strings.Lines(text) {
 		number++
-		for _, words := range statements(line) {
-			if err := p.add(words); err != nil {
+		steps := statements(line)
+		for i, words := range steps {
+			if err := p.add(words); err != nil && len(steps) > 1 {
+				return Script{}, fmt.Errorf("line %d, step %d: %w", number, i+1, err)
+			} else if err != nil {
 				return Script{}, fmt.Errorf("line %d: %w", number, err)
 			}
 		}

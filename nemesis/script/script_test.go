@@ -68,6 +68,7 @@ func TestAMistakeNamesItsLine(t *testing.T) {
 		"":                                       "the script has no steps",
 		"heal\nkill leader":                      `line 2: there is no step "kill": use choose, isolate`,
 		"crash n1, n2":                           `line 1: cannot read "crash n1, n2": write "crash NODES" or "crash NODE at POINT" or "crash NODES after fsync" or "crash NODE during fsync"; join nodes with +`,
+		"heal; wait 1s; wait 5":                  `line 1, step 3: "5" is not a time`,
 		"wait 2s to 1s":                          "1s must be longer than 2s",
 		"wait 1s except n1":                      `takes no "except"`,
 		"\n\nstart victim":                       `line 3: "victim" selects no nodes`,

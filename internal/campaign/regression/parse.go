@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"coup/internal/plaintext"
 	"coup/nemesis/script"
@@ -44,7 +45,11 @@ func parse(text string) (f File, err error) {
 			}
 			continue
 		}
-		key, value, _ := strings.Cut(strings.TrimSpace(entry), " ")
+		entry = strings.TrimSpace(entry)
+		key, value := entry, ""
+		if end := strings.IndexFunc(entry, unicode.IsSpace); end >= 0 {
+			key, value = entry[:end], entry[end:]
+		}
 		if err := f.set(key, strings.TrimSpace(value), keys); err != nil {
 			return File{}, fmt.Errorf("line %d: %w", i+1, err)
 		}

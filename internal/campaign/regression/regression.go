@@ -58,11 +58,14 @@ func (f File) Lasts() time.Duration {
 // Faults returns the value of --faults that plays a script, given its path or its steps.
 func Faults(script string) string { return player.ScriptFault + "=" + script }
 
+// weight matches the end of an item of --faults that has one.
+var weight = regexp.MustCompile(`:\s*[1-9]\s*$`)
+
 // Selected returns the file that a value of --faults plays. It returns nil if that is more or less than one script
 // file.
 func Selected(faults string) (*File, error) {
 	name, path, _ := strings.Cut(faults, "=")
-	path = strings.TrimSpace(path)
+	path = strings.TrimSpace(weight.ReplaceAllString(path, ""))
 	if _, err := os.Stat(path); err != nil || !strings.EqualFold(strings.TrimSpace(name), player.ScriptFault) {
 		return nil, nil // if it is a mistake, the parser of faults reports it
 	}

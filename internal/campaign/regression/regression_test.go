@@ -70,6 +70,7 @@ func TestAMistakeIsReportedWithItsLine(t *testing.T) {
 		version + "#: settings --nodes 3":            `line 2: cannot read "--nodes"`,
 		version + `#: settings --node-flag="a`:       "line 2: cannot read",
 		version + "#: settings --nodes=three":        `line 2: --nodes: cannot read "three"`,
+		version + "#:\tsettings\t--nodes=two":        `line 2: --nodes: cannot read "two"`,
 		version + "#: settings --nodes=0":            "line 2: --nodes: 0 is not a valid cluster size",
 		version + "#: settings --workload=none":      "line 2: --workload",
 		version + "#: settings --binary=/bin/sh":     "line 2: a script cannot set --binary",
@@ -96,6 +97,9 @@ func TestADirectoryIsListedWhole(t *testing.T) {
 	require.Equal(t, 63*time.Second, files[0].Lasts())
 
 	selected, err := Selected(Faults(plain))
+	require.NoError(t, err)
+	require.Equal(t, files[0], *selected)
+	selected, err = Selected(Faults(plain) + ":2")
 	require.NoError(t, err)
 	require.Equal(t, files[0], *selected)
 	selected, err = Selected("default," + Faults(plain))

@@ -58,10 +58,16 @@ var faultClasses = []struct {
 	shown      func(record.Fault) bool
 }{
 	{"network", []string{"messages", "eclipses"}, func(f record.Fault) bool { return len(f.Cut) > 0 }},
-	{"process", []string{"crashes", "pauses"}, func(f record.Fault) bool { return len(f.Halted)+len(f.Restarted) > 0 }},
+	{"process", []string{"crashes", "pauses"}, hitsProcess},
 	{"disk", []string{"disk"}, func(f record.Fault) bool { return len(f.CrashHits) > 0 }},
 	{"clock", []string{"clocks"}, func(f record.Fault) bool { return len(f.Clocks) > 0 }},
 	{"membership", []string{"membership"}, func(record.Fault) bool { return false }},
+}
+
+// hitsProcess reports whether a fault has killed, paused or stopped a node.
+func hitsProcess(f record.Fault) bool {
+	stops := func(a record.Fault) bool { return a.Action == "terminate" && a.Attempt == record.Installed }
+	return len(f.Halted)+len(f.Restarted) > 0 || slices.ContainsFunc(f.Actions, stops)
 }
 
 // testedClass returns the class that a fault tests by belonging to it, or "" if it lacks the effect of that class. A

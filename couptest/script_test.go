@@ -1,13 +1,19 @@
 package couptest
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"coup/checker/record"
+	"coup/history"
+	"coup/host"
+	"coup/workload"
 )
 
 func TestAScriptShowsABugThatNeedsThreeConditions(t *testing.T) {
@@ -41,6 +47,55 @@ func TestNoStepCuresAStuckCluster(t *testing.T) {
 	require.Equal(t, record.Unavailable, done.Verdict, "%v", done.Reasons)
 }
 
+// A single node has no terms. The second crash would cure it.
+func TestNoStepCuresAStuckSystemWithoutConsensus(t *testing.T) {
+	p := singleNode(t, "script=crash all; start all; wait 8s; crash all; start all")
+	for hangs, verdict := range map[bool]record.Verdict{false: record.Pass, true: record.Unavailable} {
+		var starts atomic.Int64
+		p.System = &Server{SystemName: "store",
+			Ask: func(ctx context.Context, url string, op workload.Op) (history.Value, error) {
+				if hangs && starts.Load()%2 == 0 && op.F.Changes() {
+					<-ctx.Done()
+					return nil, ctx.Err()
+				}
+				return queryStore(ctx, url, op)
+			}}
+		done, _ := simulateOnce(t, p, func(h host.Host) (func(), error) {
+			starts.Add(1)
+			return store{}.start(h)
+		})
+		require.Equal(t, verdict, done.Verdict, "%v", done.Reasons)
+	}
+}
+
+// Catches a requirement that ignores the time which the system has declared for a start.
+func TestARequirementAllowsForASlowStart(t *testing.T) {
+	const startTime = 25 * time.Second
+	p := singleNode(t, "script=crash all; start all; require write")
+	var ready atomic.Int64
+	p.System = &Server{SystemName: "store", Start: startTime,
+		Ask: func(ctx context.Context, url string, op workload.Op) (history.Value, error) {
+			if time.Now().UnixNano() < ready.Load() {
+				return nil, Failed(errors.New("still starting"))
+			}
+			return queryStore(ctx, url, op)
+		}}
+	starts := 0
+	done, _ := simulateOnce(t, p, func(h host.Host) (func(), error) {
+		if starts++; starts > 1 {
+			ready.Store(time.Now().Add(startTime - time.Second).UnixNano())
+		}
+		return store{}.start(h)
+	})
+	require.NotEqual(t, record.Unavailable, done.Verdict, "%v", done.Reasons)
+}
+
+func TestTerminateTestsTheClassOfProcessFaults(t *testing.T) {
+	done, _ := simulateOnce(t, singleNode(t, "script=terminate all; start all; require write"), store{}.start)
+	require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)
+	require.NotContains(t, done.Scope.UntestedClasses, "process")
+}
+
 func TestWhatAScriptLeavesInPlaceIsHealed(t *testing.T) {
 	const faults = "script=pause follower as slow; drop from leader to others; wait 200ms; resume slow; heal; " +
 		"hold leader; wait 300ms; release; stop clients; pause n1+n2; cut n3 from n1; crash n3; wait 300ms"
@@ -53,7 +108,8 @@ func TestAScriptThatCannotGoOnIsInconclusive(t *testing.T) {
 	for script, reason := range map[string]string{
 		"isolate all; wait 100ms; require write":              "no majority was connected",
 		"cut leader from follower; require write":             "no majority was connected",
-		"isolate follower as f; wait until f leads within 1s": "was elected within 1s",
+		"isolate follower as f; wait until f leads within 1s": "was not elected within 1s",
+		"isolate leader; wait 2s; heal leader":                `name the node with "as"`,
 	} {
 		done := new(electingStore).run(t, "script="+script)
 		require.Equal(t, record.Inconclusive, done.Verdict, "%s: %v", script, done.Reasons)

@@ -320,7 +320,7 @@ func gapsWhileActive(plan record.Plan, row CoverageRow, faults []record.Fault, o
 		return found
 	}
 	if row.Windows == 0 {
-		reason := "the run ended before its turn"
+		outcome, reason := "never happened", "the run ended before its turn"
 		for _, f := range faults {
 			switch {
 			case f.Name != plan.Fault:
@@ -331,8 +331,11 @@ func gapsWhileActive(plan record.Plan, row CoverageRow, faults []record.Fault, o
 			case f.Attempt == record.Indeterminate:
 				reason = "no injection was proven active"
 			}
+			if f.Name == plan.Fault && f.Missed != "" && len(f.Actions) > 0 {
+				outcome = "was never played in full"
+			}
 		}
-		addGap("%s never happened: %s.", plan.Fault, reason)
+		addGap("%s %s: %s.", plan.Fault, outcome, reason)
 		return found
 	}
 	if missing := jointGap(plan, row.Joint); missing != "" {

@@ -268,6 +268,9 @@ func (p *player) take(ctx context.Context, index int) (err error) {
 	if s.others, err = p.resolver.Resolve(s.Others, s.nodes); err != nil {
 		return err
 	}
+	if err := p.checkUndoes(s); err != nil {
+		return err
+	}
 	if handler.disturbs {
 		if err := p.awaitNewNodes(ctx, s); err != nil {
 			return err

@@ -18,7 +18,7 @@ import (
 // stuckFailovers is how many failovers a connected majority may go without a write before the script waits for one.
 const stuckFailovers = 3
 
-// holdIfStuck requires a write of a majority that has been left alone for long, but has acknowledged none. The next
+// holdIfStuck requires a write of a cluster that has been left alone for long, but has acknowledged none. The next
 // change could cure it. The only error is errMissed.
 func (p *player) holdIfStuck(ctx context.Context) error {
 	w := p.watch()
@@ -28,13 +28,25 @@ func (p *player) holdIfStuck(ctx context.Context) error {
 	}
 	busy := p.resumeClients != nil || p.isMaintaining() ||
 		slices.ContainsFunc(p.nodes, func(node string) bool { return p.processes[node].armed.isWatching() })
-	if !p.consensus || busy || w.Now-quiet < stuckFailovers*p.failover {
+	patience := stuckFailovers * p.failover
+	if !p.consensus {
+		traits := cluster.TraitsOf(p.scene.Cluster)
+		patience += traits.Start + traits.Restart(len(p.nodes))
+	}
+	if !p.consensus && !p.isWhole() || busy || w.Now-quiet < patience {
 		return nil
 	}
 	if err := p.requireWrite(ctx, selected{}); errors.Is(err, liveness.ErrMissed) {
 		return err
 	}
 	return nil
+}
+
+// isWhole reports whether the steps have left all nodes running, connected and in their roles. Even a system without
+// consensus must then make progress.
+func (p *player) isWhole() bool {
+	return !p.builtIn && !cluster.IsSequential(p.scene.Cluster) && !p.members.requested && len(p.network.cuts) == 0 &&
+		!slices.ContainsFunc(p.nodes, p.isAbsent)
 }
 
 // changesMayHang reports whether the leader has left a request unanswered although the nodes that it concerns were
@@ -130,12 +142,22 @@ func (p *player) testOfMajority() (liveness.Test, error) {
 	test := liveness.Test{Scene: p.scene, Connected: connected, Grace: p.lastChange - p.firstChange,
 		Situation: liveness.Situation(nemesis.Without(p.nodes, connected...), absence, connected)}
 	if p.script.Has(script.Exits...) {
-		test.Grace += cluster.TraitsOf(p.scene.Cluster).Restart(len(p.nodes))
+		test.Grace += cluster.TraitsOf(p.scene.Cluster).Restart(len(p.nodes)) + p.startTimeLeft(connected)
 	}
 	if p.script.Has(script.StartSpare, script.Expel) { // its node may begin without any data
 		test.Grace += cluster.TraitsOf(p.scene.Cluster).Start
 	}
 	return test, nil
+}
+
+// startTimeLeft returns how much longer some restarted nodes may take until they serve.
+func (p *player) startTimeLeft(nodes []string) (left time.Duration) {
+	for _, node := range nodes {
+		if resumed := time.Duration(p.processes[node].resumed.Load()); resumed > 0 {
+			left = max(left, resumed+cluster.TraitsOf(p.scene.Cluster).Start-p.now())
+		}
+	}
+	return left
 }
 
 // checkTestable returns why no nodes have to make progress now, or nil if some do.

@@ -53,7 +53,11 @@ func (p *player) mayHaveQuorum() bool {
 
 // awaitLeaderAmong returns the first of the candidates that claims to lead.
 func (p *player) awaitLeaderAmong(candidates []string, limit time.Duration) (leader string, err error) {
-	err = p.awaitEvent(limit, "none of "+strings.Join(candidates, " ")+" was elected", func(w nemesis.Watch) bool {
+	missed := "none of " + strings.Join(candidates, " ") + " was elected"
+	if len(candidates) == 1 {
+		missed = candidates[0] + " was not elected"
+	}
+	err = p.awaitEvent(limit, missed, func(w nemesis.Watch) bool {
 		leader = p.leaderAmong(w, candidates)
 		return leader != ""
 	})

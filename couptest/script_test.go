@@ -90,6 +90,19 @@ func TestARequirementAllowsForASlowStart(t *testing.T) {
 	require.NotEqual(t, record.Unavailable, done.Verdict, "%v", done.Reasons)
 }
 
+// Catches a cause that blames one node for a step that has hit all.
+func TestTheKillsOfOneStepAreOneSuspect(t *testing.T) {
+	p := singleNode(t, "script=wait until 5 writes; crash all; start all; require write")
+	p.Nodes = 3
+	p.System = &Server{SystemName: "store",
+		Ask: func(ctx context.Context, _ string, op workload.Op) (history.Value, error) {
+			return queryStore(ctx, "http://127.77.0.1:4100", op)
+		}}
+	done, _ := simulateOnce(t, p, store{unsynced: true}.start)
+	require.Equal(t, record.Violation, done.Verdict, "%v", done.Reasons)
+	require.Equal(t, []string{"n1", "n2", "n3"}, done.Failures[0].Suspects[0].Nodes)
+}
+
 func TestTerminateTestsTheClassOfProcessFaults(t *testing.T) {
 	done, _ := simulateOnce(t, singleNode(t, "script=terminate all; start all; require write"), store{}.start)
 	require.Equal(t, record.Pass, done.Verdict, "%v", done.Reasons)

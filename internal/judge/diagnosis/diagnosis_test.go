@@ -75,6 +75,15 @@ func TestReturnOfNode(t *testing.T) {
 	require.Equal(t, "n2 had been restarted 100ms earlier.", returnOfNode(r, stale("n2")))
 	r.Actions = r.Actions[:1]
 	require.Empty(t, returnOfNode(r, stale("n2")))
+
+	isolation := func(from, to int) actions.Action {
+		return actions.Action{Proven: true, Severs: true, Begun: ms(from), From: ms(from), To: ms(to),
+			Links: []record.Link{{From: "n2", To: "n1"}, {From: "n2", To: "n3"}}}
+	}
+	r.Actions = []actions.Action{isolation(8000, 9000)}
+	require.Equal(t, "n2 had been reconnected 1.0s earlier.", returnOfNode(r, stale("n2")))
+	r.Actions = append(r.Actions, isolation(9500, 11_000))
+	require.Empty(t, returnOfNode(r, stale("n2")))
 }
 
 func TestTermOfWrite(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 
 	"coup/checker/record"
 	"coup/internal/format"
+	"coup/internal/judge/actions"
 )
 
 // roleOfNode says what the node that showed an anomaly was at that moment, and who led.
@@ -55,7 +56,8 @@ func describeLeadership(l leadership, at time.Duration) string {
 	return fmt.Sprintf("%s had led %s for %s", o.Node, termName(o.Term), format.Latency(min(at, l.until)-o.Time))
 }
 
-// returnOfNode says how recently the node that showed an anomaly had come back to the cluster.
+// returnOfNode says how recently the node that showed an anomaly had come back to the cluster. That it was reconnected
+// would mislead if it had been partitioned again.
 func returnOfNode(r Record, s Symptom) string {
 	if len(s.Nodes) == 0 || s.Kind == record.AnomalyCannotRestart || s.Kind == record.AnomalyTwoLeaders {
 		return ""
@@ -63,6 +65,9 @@ func returnOfNode(r Record, s Symptom) string {
 	node := s.Nodes[0]
 	var how string
 	var when time.Duration
+	partitioned := slices.ContainsFunc(r.Actions, func(a actions.Action) bool {
+		return a.Proven && a.Begun <= s.At && s.At < a.To && a.Severs && a.Isolates(node)
+	})
 	for _, a := range r.Actions {
 		if !a.Proven || a.EndUnknown || a.To > s.At || a.To < when || s.At-a.To >= recent {
 			continue
@@ -72,7 +77,7 @@ func returnOfNode(r Record, s Symptom) string {
 			how, when = "restarted", a.To
 		case slices.Contains(a.Paused, node):
 			how, when = "resumed", a.To
-		case a.Severs && a.Isolates(node):
+		case a.Severs && a.Isolates(node) && !partitioned:
 			how, when = "reconnected", a.To
 		}
 	}

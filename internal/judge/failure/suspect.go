@@ -61,11 +61,32 @@ func joinFaults(events []nemesis.Event) []*fault { return faultsOf(actions.Injec
 
 func faultsOf(injections []actions.Injection) (faults []*fault) {
 	for _, in := range injections {
-		if in.Within == "" || in.Name != nemesis.StopClients {
-			faults = append(faults, newFault(in))
+		if in.Within != "" && in.Name == nemesis.StopClients {
+			continue
+		}
+		if f := newFault(in); len(faults) > 0 && faults[len(faults)-1].killsTogetherWith(f) {
+			faults[len(faults)-1].addKill(f)
+		} else {
+			faults = append(faults, f)
 		}
 	}
 	return faults
+}
+
+// killsTogetherWith reports whether a later action belongs to the same step of a script, as in "crash all".
+func (f *fault) killsTogetherWith(next *fault) bool {
+	isKill := func(f *fault) bool { return f.source.Within != "" && f.Fault == "kill-node" && len(f.killed) > 0 }
+	return isKill(f) && isKill(next) && f.ID == next.ID && f.cause == next.cause && next.begun <= f.injected &&
+		!slices.Contains(f.killed, next.killed[0])
+}
+
+// addKill makes the fault include another kill.
+func (f *fault) addKill(other *fault) {
+	f.killed = slices.Sorted(slices.Values(slices.Concat(f.killed, other.killed)))
+	f.Targets = f.killed
+	f.injected = max(f.injected, other.injected)
+	f.cleared = max(f.cleared, other.cleared)
+	maps.Copy(f.lost, other.lost)
 }
 
 func newFault(in actions.Injection) *fault {

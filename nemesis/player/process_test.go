@@ -49,8 +49,8 @@ func (d *failingDisk) CrashPoints(_ context.Context, _ string, r crashpoint.Requ
 
 // playOn returns a player that has taken the steps of a script.
 func playOn(t *testing.T, d *failingDisk, text string) *player {
-	p := newPlayer(t.Context(), script.MustParse(text), &nemesis.Scene{Cluster: d, View: d, Rand: rand.New(rand.NewPCG(1, 1))}, d,
-		playOptions{})
+	scene := &nemesis.Scene{Cluster: d, View: d, Rand: rand.New(rand.NewPCG(1, 1))}
+	p := newPlayer(t.Context(), script.MustParse(text), scene, d, playOptions{})
 	p.play(t.Context())
 	p.work.Wait()
 	return p

@@ -75,9 +75,9 @@ func faultsOf(injections []actions.Injection) (faults []*fault) {
 
 // killsTogetherWith reports whether a later action belongs to the same step of a script, as in "crash all".
 func (f *fault) killsTogetherWith(next *fault) bool {
-	isKill := func(f *fault) bool { return f.source.Within != "" && f.Fault == "kill-node" && len(f.killed) > 0 }
-	return isKill(f) && isKill(next) && f.ID == next.ID && f.cause == next.cause && next.begun <= f.injected &&
-		!slices.Contains(f.killed, next.killed[0])
+	isKill := func(f *fault) bool { return f.source.Within != "" && len(f.killed) > 0 && len(f.hits) == 0 }
+	return isKill(f) && isKill(next) && f.ID == next.ID && f.Fault == next.Fault && f.cause == next.cause &&
+		next.begun <= f.injected && !slices.Contains(f.killed, next.killed[0])
 }
 
 // addKill makes the fault include another kill.

@@ -39,7 +39,6 @@ type adaptive struct {
 	cued         time.Duration   // when the cue of the next move was met; 0 until then
 
 	oneServer    bool                 // see Baseline
-	reachesShare bool                 // the workload reaches minSuccessShare when no fault is injected
 	observations []record.Observation // show whether a required fault hit its intended target
 	misses       map[string]int       // attempts in a row that had no proven effect, by fault
 	followUps    int                  // those with a proven effect
@@ -103,7 +102,6 @@ func (a *adaptive) Begin(b Baseline) {
 	a.stressForwarding()
 	a.oneServer = b.OneServer
 	a.lastID, a.episodeBegan = b.LastID, b.Now
-	a.reachesShare = a.spec.Background || float64(a.ok) > minSuccessShare*float64(a.all)
 }
 
 // Next implements Schedule.
@@ -288,10 +286,11 @@ func (a *adaptive) yieldsToOpening(d *duty, now time.Duration) bool {
 	return length > longEpisode && a.rotation.opens() && now < latest && latest+2*length <= a.end()
 }
 
-// starved reports whether clients need more time without a fault. That time is at most as long as the last episode was.
-// The opening does not wait, because a system that refuses requests during a failover would get through half of it.
+// starved reports whether clients need more time without a fault, because background faults make so many operations
+// fail. That time is at most as long as the last episode was. Other runs do not wait, because a system that refuses
+// requests at once during a failover would then be left alone for half of its time.
 func (a *adaptive) starved(now time.Duration) bool {
-	return a.reachesShare && !a.rotation.opens() && now-a.progress.since < a.progress.since-a.episodeBegan &&
+	return a.spec.Background && !a.rotation.opens() && now-a.progress.since < a.progress.since-a.episodeBegan &&
 		float64(a.ok) < minSuccessShare*float64(a.all)
 }
 

@@ -82,8 +82,8 @@ const (
 	servingPatience = 2 * time.Second
 	// probeLead is how long before the end of Run.SettleTimeout the probe begins to time a node that lags.
 	probeLead = 10 * time.Second
-	// minSuccessShare is the share of all operations that should take effect in a run. Fewer leave the checkers too
-	// little to compare.
+	// minSuccessShare is the share of all operations that should take effect under background faults. Fewer leave the
+	// checkers too little to compare.
 	minSuccessShare = 0.6
 
 	// focusFailovers limits a focus, in failovers. A cluster that is slow to recover then gets the usual load, so the

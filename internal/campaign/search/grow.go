@@ -21,6 +21,8 @@ const (
 	settleTime = 6 * time.Second
 	// shortestAdditional is the shortest workload of an additional cluster, for a system with a fast failover.
 	shortestAdditional = 15 * time.Second
+	// shortestLatecomer replaces it beside other additional clusters, with which its final reads would compete.
+	shortestLatecomer = 22 * time.Second
 	// longestAdditional is the longest. The histories of a long run would multiply the memory that the checks need.
 	longestAdditional = 5 * time.Minute
 	// windDownTime is how much sooner than the first their workload ends, since they finish a script at a lower priority.
@@ -245,7 +247,11 @@ func (g *searching) grow(room Room) {
 	// The verdict must not wait for a cluster, which takes about as long to remove as to start.
 	started, left := g.growth.first.Started, g.growth.until.Sub(g.Now())
 	overhead := 2*started + g.growth.first.Formed
-	if left < max(shortest(g.Setup), 2*overhead) || g.ctx.Err() != nil {
+	least := max(shortest(g.Setup), 2*overhead)
+	if len(g.attempts) > 1 {
+		least = max(least, shortestLatecomer)
+	}
+	if left < least || g.ctx.Err() != nil {
 		return
 	}
 	// Containers keep the CPUs busy for seconds while they start, at the daemon's priority.

@@ -139,17 +139,24 @@ func TestALogInTheProjectIsRecordedWithoutItsOldLines(t *testing.T) {
 	require.NotContains(t, fmt.Sprint(files), project.Content)
 }
 
+// selfForUserNamespaces returns the test program, for a test that runs it again in nested user namespaces. It skips the
+// test if the machine has none.
+func selfForUserNamespaces(t *testing.T) string {
+	if out, err := exec.Command("unshare", "-Urm", "unshare", "-Urm", "true").CombinedOutput(); err != nil {
+		t.Skip("no user namespaces: ", string(out))
+	}
+	self, err := os.Executable()
+	require.NoError(t, err)
+	return self
+}
+
 // Catches a home directory or a project that becomes read-only because of a mount. A user namespace locks the mounts
 // that it inherits, and the kernel then refuses an overlay for the directories around them.
 func TestAHomeWithAMountStaysUsable(t *testing.T) {
 	const variable = "COUP_TEST_HOME_HAS_MOUNT"
 	needCopies(t)
 	if os.Getenv(variable) == "" {
-		if out, err := exec.Command("unshare", "-Urm", "unshare", "-Urm", "true").CombinedOutput(); err != nil {
-			t.Skip("no user namespaces: ", string(out))
-		}
-		self, err := os.Executable()
-		require.NoError(t, err)
+		self := selfForUserNamespaces(t)
 		for _, lock := range []string{"", "unshare -Urm"} {
 			command := exec.Command("unshare", "-Urm", "sh", "-ec", `mkdir -p ~/mnt/disk; mount -t tmpfs test ~/mnt/disk
 				exec `+lock+` "$0" -test.run "^$1$"`, self, t.Name())
@@ -180,11 +187,7 @@ func TestContainersOfTheMachineCostANodeFewMounts(t *testing.T) {
 	const variable, containers = "COUP_TEST_HAS_CONTAINERS", 20
 	needCopies(t)
 	if os.Getenv(variable) == "" {
-		if out, err := exec.Command("unshare", "-Urm", "unshare", "-Urm", "true").CombinedOutput(); err != nil {
-			t.Skip("no user namespaces: ", string(out))
-		}
-		self, err := os.Executable()
-		require.NoError(t, err)
+		self := selfForUserNamespaces(t)
 		command := exec.Command("unshare", "-Urm", "sh", "-ec", `mount -t tmpfs test /var/lib
 			for i in $(seq $2); do
 				layer=/var/lib/docker/layers/$i

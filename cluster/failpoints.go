@@ -50,6 +50,12 @@ type Breaker interface {
 	Killer
 }
 
+// A DiskReporter can report on a node's disk without its clock. Reading that is slow on a busy machine, and blocks
+// while the node is paused. A simulated cluster is no DiskReporter.
+type DiskReporter interface {
+	DiskReport(ctx context.Context, node string) (DiskReport, error)
+}
+
 // A Part is a component of a node's machine that can fail.
 type Part string
 

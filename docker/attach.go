@@ -67,7 +67,7 @@ type (
 		cluster.MachineBreaker
 		cluster.Disks
 		cluster.DiskLimiter
-		DiskReport(ctx context.Context, node string) (cluster.DiskReport, error)
+		cluster.DiskReporter
 		stray.Cluster
 		crashpoint.Cluster
 	}

@@ -22,7 +22,8 @@ func (c *Cluster[H]) BreakDisk(ctx context.Context, id string, f cluster.DiskFau
 	if err := n.Host.BreakDisk(ctx, f); err != nil {
 		return r, fmt.Errorf("%s: %s %s: %w", c.environment, verb, id, err)
 	}
-	return c.Failpoints(ctx, id)
+	r.Disk, err = c.DiskReport(ctx, id)
+	return r, err
 }
 
 // BreakClock implements cluster.Breaker.
@@ -42,8 +43,7 @@ type diskReporter interface {
 	DiskReport(ctx context.Context) (cluster.DiskReport, error)
 }
 
-// DiskReport returns the faults and counters of a node's disk. Unlike Failpoints it does not read the node's clock,
-// which is slow on a busy machine and impossible while the node is paused.
+// DiskReport implements cluster.DiskReporter. It does not take the node's lock.
 func (c *Cluster[H]) DiskReport(ctx context.Context, id string) (cluster.DiskReport, error) {
 	const verb = "inspect the disk of"
 	n, err := c.find(id, verb)

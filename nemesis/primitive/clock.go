@@ -165,7 +165,7 @@ func (w *SkewedClock) order(ctx context.Context, f cluster.ClockFaults) (err err
 // proof waits until the clock behaves as f, the most recently applied fault, specifies.
 func (w *SkewedClock) proof(ctx context.Context, f cluster.ClockFaults) (map[string]cluster.Failpoints, error) {
 	early, late := w.begun.Clock.Offset, w.begun.Clock.Offset
-	return w.awaitReport(ctx, func(r cluster.Failpoints) error {
+	return w.ShowsWithin(ctx, nemesis.ProofTime, func(r cluster.Failpoints) error {
 		now, err := w.readClock(ctx)
 		if err != nil {
 			return err

@@ -129,11 +129,21 @@ func (b *BrokenDisk) begin(ctx context.Context, f cluster.DiskFaults) (map[strin
 	return b.AwaitDelay(ctx)
 }
 
+// report returns the state of the disk. It omits the clock if it can, because a pause may overlap the fault.
+func (b *BrokenDisk) report(ctx context.Context) (r cluster.Failpoints, err error) {
+	reporter, reports := b.Cluster.(cluster.DiskReporter)
+	if !reports || !nemesis.ByMachine(b.Cluster, cluster.Disk) {
+		return b.fullReport(ctx)
+	}
+	r.Disk, err = reporter.DiskReport(ctx, b.Node)
+	return r, err
+}
+
 // Inject breaks the disk, without waiting for an effect.
 func (b *BrokenDisk) Inject(ctx context.Context, f cluster.DiskFaults) (cluster.Failpoints, error) {
 	// Read the counters first. The response to BreakDisk may already include the only call that the fault ever hits,
 	// because that call makes the node exit or block.
-	intact, unrequested := b.Breaker.Failpoints(ctx, b.Node)
+	intact, unrequested := b.report(ctx)
 	broken, err := b.Breaker.BreakDisk(ctx, b.Node, f)
 	if b.before = intact.Disk.Counts; unrequested != nil {
 		b.before = broken.Disk.Counts
@@ -144,7 +154,7 @@ func (b *BrokenDisk) Inject(ctx context.Context, f cluster.DiskFaults) (cluster.
 // AwaitDelay waits until an fsync has been delayed since Inject. A restart of the node ends the fault but may keep the
 // counters, which then prove nothing about the present.
 func (b *BrokenDisk) AwaitDelay(ctx context.Context) (map[string]cluster.Failpoints, error) {
-	return b.ShowsWithin(ctx, WriteTime, func(now cluster.Failpoints) error {
+	return b.awaitReport(ctx, WriteTime, b.report, func(now cluster.Failpoints) error {
 		if now.Disk.Faults == (cluster.DiskFaults{}) {
 			return fmt.Errorf("the disk of %s is no longer slow", b.Node)
 		}
@@ -174,7 +184,7 @@ func (b *BrokenDisk) fail(ctx context.Context, view nemesis.View,
 		return c.SyncsFailed + c.WritesFailed + c.BytesRefused + c.ReadsFailed
 	}
 	asked := time.Now()
-	output, err := b.ShowsWithin(ctx, WriteTime, func(now cluster.Failpoints) error {
+	output, err := b.awaitReport(ctx, WriteTime, b.report, func(now cluster.Failpoints) error {
 		if failed(now.Disk.Counts) == failed(b.before) {
 			b.intact, asked = asked, time.Now()
 			return fmt.Errorf("%s %w", b.Node, errNoFailedCall)
@@ -262,7 +272,7 @@ func (b *BrokenDisk) Heal(ctx context.Context) nemesis.Outcome {
 		if b.Disk.Ends != "" {
 			bound = nemesis.StartTime // the node reads its log before it responds
 		}
-		outcome.Failpoints, err = b.ShowsWithin(ctx, bound, func(now cluster.Failpoints) (err error) {
+		outcome.Failpoints, err = b.awaitReport(ctx, bound, b.report, func(now cluster.Failpoints) (err error) {
 			if now.Disk.Faults == (cluster.DiskFaults{}) && now.Disk.Counts.SyncsWaiting == 0 {
 				return nil
 			}
@@ -285,21 +295,26 @@ type Broken struct {
 	Node    string
 }
 
-// awaitReport waits up to ProofTime until as accepts the node's report on its disk and clock.
-func (b Broken) awaitReport(ctx context.Context,
-	as func(cluster.Failpoints) error) (map[string]cluster.Failpoints, error) {
-	return b.ShowsWithin(ctx, nemesis.ProofTime, as)
+func (b Broken) fullReport(ctx context.Context) (cluster.Failpoints, error) {
+	return b.Breaker.Failpoints(ctx, b.Node)
 }
 
-// ShowsWithin is like awaitReport, with bound as the timeout.
+// ShowsWithin waits until accept succeeds with the node's report on its disk and clock.
 func (b Broken) ShowsWithin(ctx context.Context, bound time.Duration,
-	as func(cluster.Failpoints) error) (map[string]cluster.Failpoints, error) {
+	accept func(cluster.Failpoints) error) (map[string]cluster.Failpoints, error) {
+	return b.awaitReport(ctx, bound, b.fullReport, accept)
+}
+
+// awaitReport waits until accept succeeds with a result of read, and returns the latest.
+func (b Broken) awaitReport(ctx context.Context, bound time.Duration,
+	read func(context.Context) (cluster.Failpoints, error),
+	accept func(cluster.Failpoints) error) (map[string]cluster.Failpoints, error) {
 	var last cluster.Failpoints
 	err := b.ProveWithin(ctx, bound, func(ctx context.Context) (err error) {
-		if last, err = b.Breaker.Failpoints(ctx, b.Node); err != nil {
+		if last, err = read(ctx); err != nil {
 			return err
 		}
-		return as(last)
+		return accept(last)
 	})
 	return map[string]cluster.Failpoints{b.Node: last}, err
 }

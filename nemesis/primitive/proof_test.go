@@ -194,6 +194,29 @@ type onAMachine struct{ *puppets }
 
 func (onAMachine) ByMachine(cluster.Part) error { return nil }
 
+// pausedMachine is a cluster whose clocks cannot be read, as while its nodes are paused.
+type pausedMachine struct{ onAMachine }
+
+func (pausedMachine) Failpoints(context.Context, string) (cluster.Failpoints, error) {
+	return cluster.Failpoints{}, errors.New("the clock was read")
+}
+
+func (m pausedMachine) DiskReport(context.Context, string) (cluster.DiskReport, error) {
+	return m.report.Disk, nil
+}
+
+// Catches a proof that reads the clock. That holds the lock of a paused node for seconds, and delays its resumption.
+func TestADiskFaultIsProvenWithoutTheClock(t *testing.T) {
+	p := &puppets{state: cluster.ProcessState{State: "running", PID: 1}, patient: true}
+	p.obey = func(p *puppets) { p.report.Disk.Counts.SyncsDelayed++ }
+	c := pausedMachine{onAMachine{p}}
+	slow, _ := catalogue.Find("slow-fsync")
+	active, installed := slow.Install(t.Context(), c, n1Leads{}, rand.New(rand.NewPCG(1, 1)))
+	require.Equal(t, nemesis.ResultInstalled, installed.Result, installed.Reason)
+	healed := active.Heal(t.Context())
+	require.Equal(t, nemesis.ResultHealed, healed.Result, healed.Reason)
+}
+
 // Catches a fault that is reported as skipped, and so never healed, although its node is dead. This happens when the
 // disk fails the node before it responds to the command.
 func TestADiskFaultThatEndsItsNodeIsHealed(t *testing.T) {

@@ -58,12 +58,6 @@ type diskUse struct {
 // diskPatience bounds one inspection of all nodes' disks.
 const diskPatience = 30 * time.Second
 
-// A diskReporter is a cluster that can count the calls on its nodes' disks. A simulated cluster is none, because its
-// nodes have no other place for data.
-type diskReporter interface {
-	DiskReport(ctx context.Context, node string) (cluster.DiskReport, error)
-}
-
 // diskCounts returns how many calls have changed each node's data directory, and how many have synced it. It omits a
 // node that does not report.
 func (r *running) diskCounts() (changes, syncs map[string]uint64) {
@@ -71,7 +65,7 @@ func (r *running) diskCounts() (changes, syncs map[string]uint64) {
 	defer cancel()
 	changes, syncs = map[string]uint64{}, map[string]uint64{}
 	for _, node := range names(r.cluster) {
-		if disk, err := r.cluster.(diskReporter).DiskReport(ctx, node); err == nil {
+		if disk, err := r.cluster.(cluster.DiskReporter).DiskReport(ctx, node); err == nil {
 			changes[node] = disk.Counts.Changes
 			syncs[node] = disk.Counts.Syncs + disk.Counts.SyncsFailed + disk.Counts.SyncsDelayed
 		}
@@ -91,7 +85,7 @@ func grew(before, after map[string]uint64) bool {
 
 // watchDiskUse takes the first sample when the workload begins.
 func (r *running) watchDiskUse(t record.Timeline) {
-	_, counts := r.cluster.(diskReporter)
+	_, counts := r.cluster.(cluster.DiskReporter)
 	// A node with failpoints brings its own file system.
 	if t.Load == 0 || r.info.Timeline.Load > 0 || !counts || r.System.Traits().Failpoints {
 		return

@@ -1,6 +1,7 @@
 package terminal
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -25,7 +26,7 @@ func (t *Terminal) Failure(f checker.Failure) {
 		text += " (known)"
 	}
 	t.failed = t.failed || f.Known == ""
-	t.event(f.At, "FAILED", Red, text)
+	t.event(cmp.Or(f.At, t.now), "FAILED", Red, text)
 }
 
 // mostSymptoms is how many reasons are printed for a failure. The report has all of them.

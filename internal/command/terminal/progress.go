@@ -129,6 +129,7 @@ func (t *Terminal) event(at time.Duration, word string, color Style, text string
 func (t *Terminal) Progress(p runner.Progress) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.now = p.Now
 	t.announceStop(p)
 	text := progressLine(p)
 	if t.step != "" {

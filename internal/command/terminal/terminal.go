@@ -41,6 +41,7 @@ type Terminal struct {
 	shown  bool           // a status line is on the screen
 	step   string         // the step in progress, or empty
 	plain  time.Duration  // run time at which the latest plain progress line was printed
+	now    time.Duration  // of the latest progress report
 	onTime time.Duration  // the latest run time before the overtime
 	failed bool           // a failure of the current cluster has been printed
 	notes  int            // how many notes have been printed

@@ -76,6 +76,9 @@ func (g *searching) measured(m Measurement) {
 			begun = g.result.started
 		}
 		live := o.Duration - g.Setup.ImagePlan().Reserved() // crash images need the CPUs
+		if m.Left > 0 && !g.KeepGoing {
+			live = min(live, m.Left)
+		}
 		g.growth.until = begun.Add(min(live, max(o.EssentialsFrom, growingTime)))
 		g.growth.changed = g.result.started
 		g.grow(room)

@@ -98,6 +98,7 @@ type fakeTeam struct {
 	outside   int                            // the cluster that writes outside {data}; 0 for none
 	room      func(since time.Duration) Room // nil for room for two more
 	duration  time.Duration                  // of a run that is longer than the default
+	left      time.Duration                  // as in Measurement
 	removal   time.Duration                  // how long a cluster lasts after it has reported a violation
 	// ends changes the report of a cluster, and returns after how long it ends by itself, or 0 for its duration.
 	ends func(number int, r *checker.Report, dir string) time.Duration
@@ -140,6 +141,7 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 	if m.claim(own); m.Leads {
 		found := smallStore
 		found.Alone, found.Started, found.Rate = f.alone, f.started, f.rate
+		found.Left = f.left
 		s.Observer.(measurer).Measured(found)
 	}
 	if !m.Additional() || !f.neverWarm {
@@ -526,6 +528,13 @@ func TestAnOldClusterLeavesTimeForItsFinalReads(t *testing.T) {
 	require.Equal(t, 5*time.Minute, f.ranFor[1])
 	require.InDelta(t, 270*time.Second, f.ranFor[2], float64(2*time.Second))
 	require.Len(t, f.setups, 3, "no cluster replaces them")
+}
+
+// Catches additional clusters that go on in the time which the first has set aside for its last tests.
+func TestAdditionalClustersEndBeforeTheScheduleOfTheFirst(t *testing.T) {
+	f := fakeTeam{duration: 5 * time.Minute, left: 4 * time.Minute}
+	f.do(t)
+	require.InDelta(t, 215*time.Second, f.ranFor[2], float64(2*time.Second))
 }
 
 func TestAClusterThatHasPassedLeavesTheEarlyScriptsButNotItsMoves(t *testing.T) {

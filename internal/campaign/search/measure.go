@@ -33,7 +33,7 @@ type meter struct {
 	to      measurer
 	leads   bool // it owes a Measurement
 	cluster cluster.Cluster
-	rate    float64 // as in Measurement
+	status  runner.Progress // the latest
 
 	began   sample    // before the environment started the nodes
 	started time.Time // when it had done so
@@ -77,7 +77,8 @@ func (m *meter) step(s runner.Step) {
 }
 
 // tick takes a sample if one is due.
-func (m *meter) tick() {
+func (m *meter) tick(status runner.Progress) {
+	m.status = status
 	if m.warming != nil {
 		m.warming = append(m.warming, m.takeSample())
 	} else if m.spent != nil && time.Since(m.latest.at) >= usageEvery {
@@ -110,7 +111,8 @@ func (m *meter) measure() Measurement {
 	}
 	found := Measurement{CPUs: (to.cpu - from.cpu).Seconds() / to.at.Sub(from.at).Seconds(), Memory: to.memory,
 		StartCPU: m.formed.cpu - m.began.cpu, Started: m.started.Sub(m.began.at),
-		Formed: m.formed.at.Sub(m.started), Rate: m.rate, Removal: reconfig.KnownRemoval(m.cluster)}
+		Formed: m.formed.at.Sub(m.started), Left: m.status.Left, Rate: m.status.Load,
+		Removal: reconfig.KnownRemoval(m.cluster)}
 	if err := m.checkApart(); err != nil {
 		found.Alone = err.Error()
 	}

@@ -212,8 +212,7 @@ func (o *memberObserver) Step(s runner.Step) {
 // Progress implements runner.Observer.
 func (o *memberObserver) Progress(p runner.Progress) {
 	o.sender.Progress(p)
-	o.meter.rate = p.Load
-	o.meter.tick()
+	o.meter.tick(p)
 	if _, err := os.Stat(o.member.dismissal()); err == nil {
 		o.dismissed.Store(true)
 	}

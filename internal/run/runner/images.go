@@ -106,8 +106,9 @@ func (c *crashImages) isRecording() bool {
 	return cause == nil
 }
 
-// reservedTime returns the part of the duration that the search of the first start has taken, and that crash images
-// will take after the workload. A fixed schedule has planned its faults for the whole duration, so it reserves none.
+// reservedTime returns the part of the duration that the search of the first start has taken, and that the test of
+// the quorum and crash images will take after the schedule. A fixed schedule has planned its faults for the whole
+// duration, so it reserves none.
 func (r *running) reservedTime(l *loop) (reserved time.Duration) {
 	o := r.Options
 	if !o.Adaptive || o.Schedule != nil || o.Environment == simulatedEnvironment || r.earlier != nil {
@@ -119,7 +120,7 @@ func (r *running) reservedTime(l *loop) (reserved time.Duration) {
 	if r.hasImages() && r.images.isRecording() {
 		reserved += r.images.Reserved()
 	}
-	return min(reserved, o.Duration/2)
+	return min(reserved+l.quorumReserve(o.Duration), o.Duration/2)
 }
 
 // liveDuration returns how long the workload runs, as far as is known now.

@@ -40,6 +40,23 @@ func (l *loop) probeQuorum(load workload.Load) {
 	l.playEpilogue(load, spec)
 }
 
+// quorumTestTime is about how long probeQuorum takes. It is part of a duration of at least quorumTestFrom.
+const quorumTestTime, quorumTestFrom = 3 * time.Second, 30 * time.Second
+
+// quorumReserve returns the part of a duration that probeQuorum is expected to take.
+func (l *loop) quorumReserve(duration time.Duration) time.Duration {
+	if duration < quorumTestFrom || len(l.nodes) < 3 || !l.hidesReplication() || l.minorityPartition().Name == "" {
+		return 0
+	}
+	return quorumTestTime
+}
+
+// hidesReplication reports whether the nodes have a leader, but their status does not show that the followers keep up.
+func (l *loop) hidesReplication() bool {
+	reportsIndex := slices.ContainsFunc(l.round.Nodes, func(o record.Observation) bool { return o.Applied > 0 })
+	return l.traits.Leader && !reportsIndex && l.monitor.committed == 0
+}
+
 // leaderFaults can take out the leader alone. A cluster that can spare one node then needs all of its followers.
 var leaderFaults = []string{"isolate-leader", "pause-leader", "kill-leader", "kill-node"}
 
@@ -112,16 +129,28 @@ func (l *loop) playEpilogue(load workload.Load, spec schedule.Spec) {
 // sparingFault returns the fault for probeQuorum, or the zero value if the run does not need one or has none.
 func (l *loop) sparingFault() nemesis.Fault {
 	spec := l.options.Spec(nil)
-	reportsIndex := slices.ContainsFunc(l.round.Nodes, func(o record.Observation) bool { return o.Applied > 0 })
-	if !l.probe.beside || !l.traits.Leader || reportsIndex || l.monitor.committed > 0 || l.broken() ||
-		len(l.exits.faultEvents) == 0 || spec.Recorded != nil || spec.Recipe != "" || spec.MaxLeadership > 0 {
+	if !l.probe.beside || !l.hidesReplication() || l.broken() || len(l.exits.faultEvents) == 0 ||
+		spec.Recorded != nil || spec.Recipe != "" || spec.MaxLeadership > 0 {
 		return nemesis.Fault{}
 	}
-	spare := (len(l.injector.claims.members) - 1) / 2
-	names := nemesis.MinorityPartitions(spare)
-	if spare == 1 && l.earlier == nil && !l.failedOverAfterEachType() { // a soak has its next window for that
-		names = append(names, leaderFaults...)
+	f := l.minorityPartition()
+	if f.Name == "" && l.spareNodes() == 1 && l.earlier == nil && !l.failedOverAfterEachType() {
+		return l.firstKeepingQuorum(leaderFaults) // a soak has its next window for that
 	}
+	return f
+}
+
+// spareNodes returns how many members the cluster can lose.
+func (l *loop) spareNodes() int { return (len(l.injector.claims.members) - 1) / 2 }
+
+func (l *loop) minorityPartition() nemesis.Fault {
+	return l.firstKeepingQuorum(nemesis.MinorityPartitions(l.spareNodes()))
+}
+
+// firstKeepingQuorum returns the first built-in fault among names that the run has, and under which the cluster must
+// serve. It returns the zero value if there is none.
+func (l *loop) firstKeepingQuorum(names []string) nemesis.Fault {
+	spec := l.options.Spec(nil)
 	for _, name := range names {
 		if f := l.injector.faults[name]; spec.KeepsQuorum(f) && !f.Custom {
 			return f

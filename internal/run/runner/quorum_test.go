@@ -60,6 +60,25 @@ func TestAHealedFollowerIsNeededForTheQuorum(t *testing.T) {
 	}
 }
 
+// Catches a run that ends late because of the test of its quorum, and one that sets time aside without such a test.
+func TestOnlyATestOfTheQuorumTakesTimeFromTheSchedule(t *testing.T) {
+	reserve := func(name string, duration time.Duration, reportsIndex bool) time.Duration {
+		w := linkedWorld{newFakeWorld(), fakecluster.New(3)}
+		var world World = w
+		if reportsIndex {
+			world = w.fakeWorld
+		}
+		fault, _ := catalogue.Find(name)
+		l := newLoop(world, testOptions(), subject{nodes: w.nodes}, []nemesis.Fault{fault}, new(memoryRecorder), nil)
+		require.True(t, l.awaitLeader())
+		return l.quorumReserve(duration)
+	}
+	require.Equal(t, quorumTestTime, reserve("split", time.Minute, false))
+	require.Zero(t, reserve("split", time.Minute, true))
+	require.Zero(t, reserve("split", 10*time.Second, false))
+	require.Zero(t, reserve("kill-all", time.Minute, false))
+}
+
 // Catches a run without a partition of followers that never needs the former leader, and a failover that proves nothing
 // new or comes sooner than the schedule allows.
 func TestAFormerLeaderIsNeededForTheQuorum(t *testing.T) {

@@ -24,6 +24,8 @@ build install linux check docs test cluster-tests manual-tests seeded-tests chec
   sweep-whole refresh-mutants kubernetes-tests workflow-tests: export GOFLAGS := $(strip $(GOFLAGS) $(RELEASE_FLAGS))
 # The tag browser adds the tests that drive Chromium, whose library make test does not need to compile.
 browser-tests lint: export GOFLAGS := $(strip $(GOFLAGS) $(RELEASE_FLAGS),browser)
+# The race detector needs cgo. The tag keeps Pebble on the shipped zstd, instead of a C library that is slow to compile.
+race race-build: export GOFLAGS := $(strip $(GOFLAGS) $(RELEASE_FLAGS),pebblegozstd)
 
 # $(call packages-with,SUFFIX) lists the packages that have a test whose name ends in SUFFIX, a regular expression.
 packages-with = $(sort $(dir $(shell grep -rlE --include='*_test.go' --exclude-dir=bin '^func Test[A-Za-z0-9_]*$(1)[^A-Za-z0-9_]' ./*)))

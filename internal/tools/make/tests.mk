@@ -10,8 +10,9 @@ test cluster-tests browser-tests race seeded-tests: export COUP_SEED = $(TEST_SE
 test race seeded-tests: export RAPID_SEED = $(TEST_SEED)
 
 # The compiler, the linker and the tests are short-lived, so they trade memory for fewer garbage collections.
-build check test: export GOGC ?= 400
-build check test: export GOMEMLIMIT ?= 1GiB
+build check test lint race-build: export GOGC ?= 400
+build check test race-build: export GOMEMLIMIT ?= 1GiB
+lint: export GOMEMLIMIT ?= 3GiB
 
 .PHONY: cluster-tests browser-tests race race-build fuzz endpoint-tests setup-tests workflow-tests nights-test manual-tests kubernetes-tests \
   disk-tests agreement seeded-tests checker-mutants liars throttled long-tests
@@ -25,12 +26,14 @@ cluster-tests: ## test faults on real clusters in containers and namespaces
 browser-tests: ## test the HTML pages and their speed in headless Chromium
 	COUP_PICTURES="$(abspath $(PICTURES))" COUP_PAGE="$(COUP_PAGE)" go test -vet=off -count=1 -timeout 20m -v -run '$(PAGES)' ./internal/results/web
 
+# No other target shares these objects, so they are compiled without the debugger information that the linker omits.
+RACE_FLAGS = -race -gcflags=all=-dwarf=false
 race: ## test the concurrent packages under the race detector
-	COUP_WHOLE_SEEDS=$(or $(COUP_WHOLE_SEEDS),4) CGO_ENABLED=1 go test -vet=off -race -short -timeout 2h $(RACE)
+	COUP_WHOLE_SEEDS=$(or $(COUP_WHOLE_SEEDS),4) CGO_ENABLED=1 go test -vet=off $(RACE_FLAGS) -short -timeout 2h $(RACE)
 
 # Fills the build cache for the target race, but links and runs nothing.
 race-build:
-	CGO_ENABLED=1 go list -race -test -deps -export $(RACE) >/dev/null
+	CGO_ENABLED=1 go list $(RACE_FLAGS) -test -deps -export $(RACE) >/dev/null
 
 # Search with git, because a CI job may keep its module cache inside the checkout.
 fuzz: ## run every fuzz test for FUZZTIME

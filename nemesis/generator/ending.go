@@ -12,6 +12,8 @@ import (
 const (
 	// A long absence before the tests lets terms grow, and connections time out.
 	longAbsence, longestAbsence = 8 * time.Second, 15 * time.Second
+	// testsTime is about how long the tests and the healing take.
+	testsTime = 5 * time.Second
 )
 
 // An ending holds the last steps of an episode.
@@ -36,7 +38,7 @@ func (e *episode) ending() (steps ending) {
 	// A node that does not know that it has lost its vote keeps campaigning, and may disrupt the others when it returns.
 	campaigns := e.lasting == script.Heal && slices.Contains(e.members.Ousted(), victim)
 	if e.lasting != "" && e.chance(3) || campaigns && e.chance(50) {
-		steps = append(steps, script.Step{Form: script.Wait, Time: e.time(longAbsence, longestAbsence)})
+		steps = append(steps, e.prolongAbsence()...)
 	}
 	steps.add(script.RequireWrite)
 	returned := e.testMajority(&steps)
@@ -52,6 +54,15 @@ func (e *episode) ending() (steps ending) {
 		steps.add(script.RequireCatchUp)
 	}
 	return steps
+}
+
+// prolongAbsence returns a long wait, unless the run would then end before the tests.
+func (e *episode) prolongAbsence() []script.Step {
+	wait := e.time(longAbsence, longestAbsence)
+	if e.Left > 0 && e.length+wait+testsTime > e.Left {
+		return nil
+	}
+	return []script.Step{{Form: script.Wait, Time: wait}}
 }
 
 // testMajority partitions all but a smallest majority, and tests that. It reports whether the victim has returned from

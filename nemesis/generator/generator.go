@@ -27,6 +27,7 @@ type Palette struct {
 	Nodes    int
 	Spares   int           // how many nodes an episode may add; if any, it always changes roles
 	Failover time.Duration // the unit of most times
+	Left     time.Duration // of the run; 0 if unknown
 
 	Forms      []script.Form // the steps that may begin a fault or a test
 	Operations []string      // of maintenance

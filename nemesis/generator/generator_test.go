@@ -128,6 +128,26 @@ func TestABurstEndsWithinASecondOrWithItsWrites(t *testing.T) {
 	require.Greater(t, bursts, 500)
 }
 
+// Catches a script that waits beyond the end of the run, and so never gets to its tests.
+func TestALongAbsenceFitsIntoTheRun(t *testing.T) {
+	longest := func(left time.Duration) (wait time.Duration) {
+		p := withSpares(3, 2)
+		p.Left = left
+		for _, s := range episodes(p, 300) {
+			for _, step := range s.Steps {
+				if step.Form == script.Wait {
+					wait = max(wait, step.Time)
+				}
+			}
+		}
+		return wait
+	}
+	require.Greater(t, longest(0), 14*time.Second)
+	require.Equal(t, longest(0), longest(time.Minute))
+	require.InDelta(t, 9*time.Second, longest(16*time.Second), float64(1500*time.Millisecond))
+	require.Less(t, longest(10*time.Second), longAbsence)
+}
+
 func TestEveryChangeOfRolesOverlapsOtherFaults(t *testing.T) {
 	all := episodes(withSpares(3, 2), 1000)
 	isRace := func(form script.Form) bool { return form == script.Race } // it may leave no majority for the final tests

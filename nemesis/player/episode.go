@@ -144,6 +144,7 @@ func (sp scriptPlayer) generate(ctx context.Context, s *nemesis.Scene) script.Sc
 	}
 	palette := *sp.palette
 	palette.Failover = sp.failoverOn(s.Cluster).Round(100 * time.Millisecond)
+	palette.Left = sp.left
 	if sp.ofRoles { // the first step shows that the system makes progress
 		palette.Spares = sparesFor(s.Cluster)
 	} else if !liveness.OwesProgress(ctx, s) {

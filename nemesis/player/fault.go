@@ -33,6 +33,7 @@ type scriptPlayer struct {
 	generates bool
 	ofRoles   bool
 	palette   *generator.Palette // nil until the cluster is known
+	left      time.Duration      // as in generator.Palette
 }
 
 func (sp scriptPlayer) fault() nemesis.Fault {
@@ -175,9 +176,12 @@ func IsRandom(f nemesis.Fault) bool {
 // RecordsActions reports whether the fault acts only after its injection, and lists those actions in its heal event.
 func RecordsActions(f nemesis.Fault) bool { return nemesis.ConfigOf[scriptPlayer](f) != nil }
 
-// Paced returns the fault whose scripts expect a failover to take a time.
-func Paced(f nemesis.Fault, failover time.Duration) nemesis.Fault {
-	return playing(f, func(sp *scriptPlayer) { sp.failover = failover })
+// Paced returns the fault whose scripts expect a failover to take a time, and the run to have a time left.
+func Paced(f nemesis.Fault, failover, left time.Duration) nemesis.Fault {
+	return playing(f, func(sp *scriptPlayer) {
+		sp.failover = failover
+		sp.left = max(left, time.Millisecond)
+	})
 }
 
 // Playing returns the fault that plays s, if it plays scripts.

@@ -83,7 +83,8 @@ func (p *pacer) next(now time.Duration) (*Step, time.Duration) {
 	if entry == nil {
 		return nil, at
 	}
-	f := player.Paced(catalogue.AsRecorded(p.faults[entry.Fault], *entry), p.failover).AimedAt(entry.Prefer)
+	f := catalogue.AsRecorded(p.faults[entry.Fault], *entry)
+	f = player.Paced(f, p.failover, p.end()-now).AimedAt(entry.Prefer)
 	if f.Class == nemesis.ClassDisk && p.plans[f.Name].Optional {
 		f = f.Within(diskPatience + p.run.Traits.Restart(p.spec.Nodes) + p.run.Traits.Failover)
 	}

@@ -125,11 +125,18 @@ func (t *Terminal) event(at time.Duration, word string, color Style, text string
 	t.print(fmt.Sprintf("  %s  %s %s\n", t.Paint(Dim, stamp), t.Paint(color, fmt.Sprintf("%-6s", word)), text))
 }
 
-// Progress implements runner.Observer.
-func (t *Terminal) Progress(p runner.Progress) {
+// noteTime keeps the run's time for a failure that has none.
+func (t *Terminal) noteTime(p runner.Progress) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.now = p.Now
+}
+
+// Progress implements runner.Observer.
+func (t *Terminal) Progress(p runner.Progress) {
+	t.noteTime(p)
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	t.announceStop(p)
 	text := progressLine(p)
 	if t.step != "" {

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"coup/checker"
+	"coup/internal/judge/clusters"
 	"coup/internal/run/runner"
 )
 
@@ -29,11 +30,18 @@ func TestALogExplainsOvertimeAndAStopOnce(t *testing.T) {
 }
 
 func TestAFailureWithoutATimeIsPrintedWithTheCurrentOne(t *testing.T) {
-	var out strings.Builder
-	log := &Terminal{Out: &out, Brief: true, Width: func() int { return 100 }}
-	log.Progress(runner.Progress{Now: 12 * time.Second})
-	log.Failure(checker.Failure{Title: "n2 crashed"})
-	log.Failure(checker.Failure{Title: "n3 crashed", At: 7 * time.Second})
-	require.Contains(t, out.String(), "12.0s  FAILED n2 crashed")
-	require.Contains(t, out.String(), "7.0s  FAILED n3 crashed")
+	for _, brief := range []bool{true, false} {
+		for _, role := range []clusters.Role{clusters.Planned, clusters.Additional} {
+			for workers := 1; workers <= 2; workers++ {
+				var out strings.Builder
+				log := &Terminal{Out: &out, Brief: brief, Width: func() int { return 100 }}
+				observer := log.Clusters(workers)(clusters.Facts{Number: 1, Role: role})
+				observer.Progress(runner.Progress{Now: 12 * time.Second})
+				observer.(runner.FailureObserver).Failure(checker.Failure{Title: "n2 crashed"})
+				observer.(runner.FailureObserver).Failure(checker.Failure{Title: "n3 crashed", At: 7 * time.Second})
+				require.Contains(t, out.String(), "12.0s  FAILED n2 crashed")
+				require.Contains(t, out.String(), "7.0s  FAILED n3 crashed")
+			}
+		}
+	}
 }

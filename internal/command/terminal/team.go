@@ -31,12 +31,15 @@ func (t *Terminal) Clusters(workers int) func(clusters.Facts) runner.Observer {
 type withoutProgress struct{ *Terminal }
 
 // Progress implements runner.Observer.
-func (withoutProgress) Progress(runner.Progress) {}
+func (w withoutProgress) Progress(p runner.Progress) { w.noteTime(p) }
 
 type onlyFailures struct {
 	runner.Silent
 	to *Terminal
 }
+
+// Progress implements runner.Observer.
+func (o onlyFailures) Progress(p runner.Progress) { o.to.noteTime(p) }
 
 // Failure implements runner.FailureObserver.
 func (o onlyFailures) Failure(f checker.Failure) { o.to.Failure(f) }

@@ -52,6 +52,7 @@ type workerTerminal struct {
 
 // Progress implements runner.Observer.
 func (w workerTerminal) Progress(p runner.Progress) {
+	w.noteTime(p)
 	w.mu.Lock()
 	w.announceStop(p)
 	if p.Left == 0 && p.OK > 0 && w.step != "" { // the shared line has no room for each cluster's step

@@ -83,7 +83,7 @@ type Measurement struct {
 	Memory   uint64        // bytes
 	Started  time.Duration // how long the environment took to start its nodes
 	Formed   time.Duration // how long it took from then until they had a leader
-	Left     time.Duration // until its schedule ends; 0 if unknown
+	Reserved time.Duration // the part of its duration that is not for the schedule
 	Rate     float64       // the operations per second that it sustains; 0 means those of the plan
 	// Removal is what its trial has seen a removed node do. It is nil if that is unknown or doubtful.
 	Removal *reconfig.RemovalResult

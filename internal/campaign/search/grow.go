@@ -75,10 +75,7 @@ func (g *searching) measured(m Measurement) {
 		if len(g.attempts) > 1 { // the time of a search that keeps going does not begin again
 			begun = g.result.started
 		}
-		live := o.Duration - g.Setup.ImagePlan().Reserved() // crash images need the CPUs
-		if m.Left > 0 && !g.KeepGoing {
-			live = min(live, m.Left)
-		}
+		live := o.Duration - max(g.Setup.ImagePlan().Reserved(), m.Reserved) // crash images need the CPUs
 		g.growth.until = begun.Add(min(live, max(o.EssentialsFrom, growingTime)))
 		g.growth.changed = g.result.started
 		g.grow(room)
@@ -245,7 +242,8 @@ func (g *searching) usages() (running []Usage) {
 	return running
 }
 
-// grow starts as many clusters as there is room for. Room that is too small for the opening goes to random scripts.
+// grow starts as many clusters as there is room for. Room that is too small for the opening goes to random scripts,
+// once some cluster shares the opening: the first alone cannot finish it in a minute.
 func (g *searching) grow(room Room) {
 	// The verdict must not wait for a cluster, which takes about as long to remove as to start.
 	started, left := g.growth.first.Started, g.growth.until.Sub(g.Now())
@@ -272,7 +270,7 @@ func (g *searching) grow(room Room) {
 			break
 		}
 		room = room.without(usage)
-		g.startAdditional(length, skipsOpening)
+		g.startAdditional(length, skipsOpening && g.sharesOpening())
 		added++
 	}
 	if added > 0 {
@@ -280,6 +278,11 @@ func (g *searching) grow(room Room) {
 		g.note(fmt.Sprintf("%.1f CPUs are idle: adding %s of %s, at %.2f CPUs each", idle, format.Of(added, "cluster"),
 			format.Of(g.additionalSize().nodes, "node"), (idle-room.Idle)/float64(added)))
 	}
+}
+
+// sharesOpening reports whether an additional cluster takes part in the opening.
+func (g *searching) sharesOpening() bool {
+	return slices.ContainsFunc(g.working(), func(a *attempt) bool { return !a.skipsOpening })
 }
 
 func (g *searching) startAdditional(length time.Duration, skipsOpening bool) {

@@ -98,7 +98,7 @@ type fakeTeam struct {
 	outside   int                            // the cluster that writes outside {data}; 0 for none
 	room      func(since time.Duration) Room // nil for room for two more
 	duration  time.Duration                  // of a run that is longer than the default
-	left      time.Duration                  // as in Measurement
+	reserved  time.Duration                  // as in Measurement
 	removal   time.Duration                  // how long a cluster lasts after it has reported a violation
 	// ends changes the report of a cluster, and returns after how long it ends by itself, or 0 for its duration.
 	ends func(number int, r *checker.Report, dir string) time.Duration
@@ -141,7 +141,7 @@ func (f *fakeTeam) run(ctx, _ context.Context, s runner.Setup, m Member) (runner
 	if m.claim(own); m.Leads {
 		found := smallStore
 		found.Alone, found.Started, found.Rate = f.alone, f.started, f.rate
-		found.Left = f.left
+		found.Reserved = f.reserved
 		s.Observer.(measurer).Measured(found)
 	}
 	if !m.Additional() || !f.neverWarm {
@@ -272,6 +272,17 @@ func TestRoomThatIsTooSmallForTheOpeningGoesToRandomScripts(t *testing.T) {
 	Member{Role: clusters.Additional, SkipsOpening: true, Dir: t.TempDir()}.join(&s, sender{})
 	require.False(t, s.Team.Claim("failover: isolate-leader"))
 	require.Nil(t, s.Team.Opened)
+}
+
+// Catches a run on slow CPUs that leaves the whole opening to the first cluster, and so never gets to most faults.
+func TestTheOnlyAdditionalClusterSharesTheOpening(t *testing.T) {
+	planned := size{5, 200}
+	heavy := backgroundShare * smallStore.estimate(planned, size{3, 100}).CPUs
+	cpus := (smallStore.estimate(planned, planned).CPUs + 0.7*heavy) / (1 - reservedShare)
+	f := &fakeTeam{scripts: true, room: func(time.Duration) Room { return Room{CPUs: cpus, Idle: cpus} }}
+	f.do(t)
+	require.Len(t, f.setups, 2)
+	require.Empty(t, f.skipping)
 }
 
 // Catches CPUs that stay idle for the rest of a short run, and clusters that are added although scripts cost no less.
@@ -532,7 +543,7 @@ func TestAnOldClusterLeavesTimeForItsFinalReads(t *testing.T) {
 
 // Catches additional clusters that go on in the time which the first has set aside for its last tests.
 func TestAdditionalClustersEndBeforeTheScheduleOfTheFirst(t *testing.T) {
-	f := fakeTeam{duration: 5 * time.Minute, left: 4 * time.Minute}
+	f := fakeTeam{duration: 5 * time.Minute, reserved: time.Minute}
 	f.do(t)
 	require.InDelta(t, 215*time.Second, f.ranFor[2], float64(2*time.Second))
 }

@@ -111,7 +111,7 @@ func (m *meter) measure() Measurement {
 	}
 	found := Measurement{CPUs: (to.cpu - from.cpu).Seconds() / to.at.Sub(from.at).Seconds(), Memory: to.memory,
 		StartCPU: m.formed.cpu - m.began.cpu, Started: m.started.Sub(m.began.at),
-		Formed: m.formed.at.Sub(m.started), Left: m.status.Left, Rate: m.status.Load,
+		Formed: m.formed.at.Sub(m.started), Reserved: m.status.Reserved, Rate: m.status.Load,
 		Removal: reconfig.KnownRemoval(m.cluster)}
 	if err := m.checkApart(); err != nil {
 		found.Alone = err.Error()

@@ -106,12 +106,17 @@ func (c *crashImages) isRecording() bool {
 	return cause == nil
 }
 
-// reservedTime returns the part of the duration that the search of the first start has taken, and that the test of
-// the quorum and crash images will take after the schedule. A fixed schedule has planned its faults for the whole
-// duration, so it reserves none.
+// mayReserveTime reports whether other work may take a part of the duration. A fixed schedule has planned its faults
+// for all of it, and nobody waits for virtual time.
+func (o Options) mayReserveTime() bool {
+	return o.Adaptive && o.Schedule == nil && o.Environment != simulatedEnvironment
+}
+
+// reservedTime returns the part of the duration that the search of the first start has taken, and that crash images
+// will take after the workload.
 func (r *running) reservedTime(l *loop) (reserved time.Duration) {
 	o := r.Options
-	if !o.Adaptive || o.Schedule != nil || o.Environment == simulatedEnvironment || r.earlier != nil {
+	if !o.mayReserveTime() || r.earlier != nil {
 		return 0
 	}
 	if l.timeline.Formed > 0 && o.Duration >= schedule.LongRun {
@@ -120,7 +125,7 @@ func (r *running) reservedTime(l *loop) (reserved time.Duration) {
 	if r.hasImages() && r.images.isRecording() {
 		reserved += r.images.Reserved()
 	}
-	return min(reserved+l.quorumReserve(o.Duration), o.Duration/2)
+	return min(reserved, o.Duration/2)
 }
 
 // liveDuration returns how long the workload runs, as far as is known now.

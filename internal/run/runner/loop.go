@@ -280,6 +280,7 @@ func (l *loop) progress(now time.Duration) {
 		Now: now, OK: l.counts.ok, Fail: l.counts.fail, Info: l.counts.info, Rate: l.counts.rate(now),
 		Fault: l.injector.active(), Stalled: l.stalled(), Starved: l.starvation.total(),
 		Load:     l.options.Rate,
+		Reserved: l.reserved,
 		Overtime: l.overtimePurpose(now),
 		Waiting:  l.reportHold(now),
 	}

@@ -91,6 +91,8 @@ type Progress struct {
 	Stopping bool   `json:"stopping,omitempty"`
 	// Overtime says why the workload goes on after its duration, as in "to finish split". It is empty until then.
 	Overtime string `json:"overtime,omitempty"`
+	// Reserved is the part of the duration that is not for the schedule.
+	Reserved time.Duration `json:"reserved_ns,omitempty"`
 }
 
 // publishEvery is how often a run writes its progress to its directory.

@@ -152,6 +152,7 @@ func (l *loop) warmUp() workload.Load {
 		l.left += step
 	}
 	begun = warm.end() + saved - o.WarmUp
+	l.reserveQuorumTest()
 	l.left = begun + o.Duration - l.reserved
 	if o.Overtime > 0 {
 		l.awaitBaseline(g)

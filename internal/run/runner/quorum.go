@@ -43,12 +43,15 @@ func (l *loop) probeQuorum(load workload.Load) {
 // quorumTestTime is about how long probeQuorum takes. It is part of a duration of at least quorumTestFrom.
 const quorumTestTime, quorumTestFrom = 3 * time.Second, 30 * time.Second
 
-// quorumReserve returns the part of a duration that probeQuorum is expected to take.
-func (l *loop) quorumReserve(duration time.Duration) time.Duration {
-	if duration < quorumTestFrom || len(l.nodes) < 3 || !l.hidesReplication() || l.minorityPartition().Name == "" {
-		return 0
+// reserveQuorumTest ends the schedule sooner if probeQuorum will partition followers. It must follow the warm-up,
+// because an index may be 0 until the first write.
+func (l *loop) reserveQuorumTest() {
+	hasTime := l.options.mayReserveTime() && l.earlier == nil && l.options.Duration >= quorumTestFrom
+	needsTest := l.hidesReplication() && l.spareNodes() > 0 && len(ledShards(l.round.Nodes)) == 0
+	if hasTime && needsTest && l.minorityPartition().Name != "" {
+		l.reserved += quorumTestTime
+		l.progress(l.world.Now())
 	}
-	return quorumTestTime
 }
 
 // hidesReplication reports whether the nodes have a leader, but their status does not show that the followers keep up.

@@ -68,10 +68,14 @@ func TestOnlyATestOfTheQuorumTakesTimeFromTheSchedule(t *testing.T) {
 		if reportsIndex {
 			world = w.fakeWorld
 		}
+		o := testOptions()
+		o.Adaptive = true
+		o.Duration = duration
 		fault, _ := catalogue.Find(name)
-		l := newLoop(world, testOptions(), subject{nodes: w.nodes}, []nemesis.Fault{fault}, new(memoryRecorder), nil)
-		require.True(t, l.awaitLeader())
-		return l.quorumReserve(duration)
+		l := newLoop(world, o, subject{nodes: w.nodes}, []nemesis.Fault{fault}, new(memoryRecorder), nil)
+		require.True(t, l.firstStart())
+		l.warmUp()
+		return l.warmth.begun + duration - l.left
 	}
 	require.Equal(t, quorumTestTime, reserve("split", time.Minute, false))
 	require.Zero(t, reserve("split", time.Minute, true))

@@ -20,8 +20,8 @@ func failoverRules() []Rule {
 		Until: "coup starts that command.",
 	}, {
 		ID: "more-than-failover", Duties: []Duty{FailOver},
-		When: "A fault is injected, unless a failover is enough to survive it. That holds for a kill or pause that leaves " +
-			"a quorum, and for a custom fault that is on endpoints, or has no `end` and restarts no node.",
+		When: "A fault is injected that may need more than a failover. That excludes a kill or pause that leaves " +
+			"a quorum, a custom fault on endpoints, and one that has no `end` and restarts no node.",
 		Until: "The cluster has [recovered](#recovery).",
 		Grants: perFault(func(t *Timeline, f record.Fault) record.Span {
 			switch {
